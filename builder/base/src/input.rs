@@ -4,8 +4,11 @@
 //! must not pass its pointers off as the files.
 
 use crate::{Bounded, ByteSize, TooLarge};
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::os::unix::fs::FileTypeExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 /// Well above any recipe, lock or key.
 const MAX_SIZE: ByteSize = ByteSize::mib(64);
@@ -27,11 +30,23 @@ pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
     })
 }
 
-/// Reads a file, a pipe or a device.
+/// Reads a file, a pipe or a device. A pipe gives the same content every time.
 ///
 /// # Errors
 /// Fails with [`io::ErrorKind::FileTooLarge`] beyond `limit`, and for a Git LFS pointer.
 pub fn read_at_most(path: &Path, limit: ByteSize) -> io::Result<Vec<u8>> {
+    static PIPES: Mutex<BTreeMap<PathBuf, Vec<u8>>> = Mutex::new(BTreeMap::new());
+    if !path.metadata().is_ok_and(|it| it.file_type().is_fifo()) {
+        return open_and_read(path, limit);
+    }
+    let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);
+    Ok(match pipes.entry(std::path::absolute(path)?) {
+        Entry::Occupied(entry) => entry.get().clone(),
+        Entry::Vacant(entry) => entry.insert(open_and_read(path, limit)?).clone(),
+    })
+}
+
+fn open_and_read(path: &Path, limit: ByteSize) -> io::Result<Vec<u8>> {
     let file = fs_err::File::open(path)?;
     let what = path.display().to_string();
     let size = file.metadata()?.len();

@@ -1,6 +1,6 @@
 use crate::{ComposeNodeError, LowerLayers};
 use imgbuild_base::{Epoch, Kind, Tree, TreePath, date};
-use imgbuild_pki::{Certificate, CertificateError};
+use imgbuild_pki::Certificate;
 use imgbuild_recipe::resolved::Node;
 
 /// systemd never starts the clock earlier than this file's mtime (systemd(1), "clock-epoch").
@@ -36,8 +36,6 @@ pub enum ClockError {
         /// The machine's time at boot.
         floor: Epoch,
     },
-    #[error("/{0}: {1}")]
-    Certificate(TreePath, CertificateError),
 }
 
 /// tzdata's time zone directory.
@@ -62,16 +60,23 @@ pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), Compose
     })
 }
 
-/// Checks that every certificate in a node's layer is valid at the clock floor.
+/// Checks that the certificates in a node's layer are valid at the clock floor. The recipe's own files
+/// are left out: they may have an old root in a bundle, or an example.
 ///
 /// # Errors
 /// Returns a [`ClockError`] for the first offending file, in path order.
-pub fn check_clock(tree: &Tree) -> Result<(), ClockError> {
+pub fn check_clock(tree: &Tree, node: &Node) -> Result<(), ClockError> {
     let floor = tree.at(CLOCK_FLOOR).ok_or(ClockError::NoFloor)?.meta.mtime;
-    for (path, certificate) in find_certificates(tree) {
-        let validity = certificate
-            .map_err(|error| ClockError::Certificate(path.clone(), error))?
-            .validity();
+    let files = node.system.files.iter().map(|file| file.path.clone());
+    let units = node
+        .system
+        .units
+        .iter()
+        .filter_map(|unit| Some(unit.file()?.0));
+    let owners: Vec<TreePath> = files.chain(units).collect();
+    let is_issued = |path: &TreePath| !owners.iter().any(|root| path.is_within(root.as_str()));
+    for (path, certificate) in find_certificates_in(tree, is_issued) {
+        let validity = certificate.validity();
         let path = path.clone();
         if validity.not_before() > floor {
             return Err(ClockError::NotYetValid {
@@ -95,20 +100,25 @@ pub fn check_clock(tree: &Tree) -> Result<(), ClockError> {
 pub fn leaf_certificates<'a>(
     tree: &'a Tree,
     authorities: &'a [Certificate],
-) -> impl Iterator<Item = (&'a TreePath, Result<Certificate, CertificateError>)> {
-    let above = |certificate: &Certificate| authorities.contains(certificate);
+) -> impl Iterator<Item = (&'a TreePath, Certificate)> {
     let mut last = None;
     find_certificates(tree).filter(move |(path, certificate)| {
         // A file has the leaf certificate first, followed by its chain.
         let first = last.replace(*path) != Some(*path);
-        first && !certificate.as_ref().is_ok_and(&above)
+        first && !authorities.contains(certificate)
     })
 }
 
-/// Returns every certificate in the PEM files of `tree`, in path order.
-pub fn find_certificates(
+/// Returns every certificate in the PEM files of `tree`, in path order. A file that only mentions one
+/// has none.
+pub fn find_certificates(tree: &Tree) -> impl Iterator<Item = (&TreePath, Certificate)> {
+    find_certificates_in(tree, |_| true)
+}
+
+fn find_certificates_in(
     tree: &Tree,
-) -> impl Iterator<Item = (&TreePath, Result<Certificate, CertificateError>)> {
+    is_wanted: impl Fn(&TreePath) -> bool,
+) -> impl Iterator<Item = (&TreePath, Certificate)> {
     /// The system's trust store is not the cluster's concern, and contains expired CAs.
     const TRUST_STORE: [&str; 3] = [
         "etc/ssl/certs/ca-certificates.crt",
@@ -117,17 +127,13 @@ pub fn find_certificates(
     ];
     tree.iter()
         .filter(|(path, _)| !TRUST_STORE.iter().any(|place| path.is_within(place)))
-        .filter_map(|(path, entry)| match &entry.kind {
-            Kind::File(body) => {
-                let text = std::str::from_utf8(body.bytes()).ok()?;
-                text.contains("-----BEGIN CERTIFICATE-----").then(|| {
-                    match Certificate::parse_all(text) {
-                        Ok(all) => all.into_iter().map(|one| (path, Ok(one))).collect(),
-                        Err(error) => vec![(path, Err(error))],
-                    }
-                })
-            }
-            _ => None,
+        .filter(move |(path, _)| is_wanted(path))
+        .filter_map(|(path, entry)| {
+            let Kind::File(body) = &entry.kind else {
+                return None;
+            };
+            let all = Certificate::parse_all(std::str::from_utf8(body.bytes()).ok()?).ok()?;
+            Some(all.into_iter().map(move |certificate| (path, certificate)))
         })
         .flatten()
 }

@@ -108,7 +108,7 @@ impl Resources {
             .map(|one| Ok((one.name.to_string(), one.url.as_str().parse()?)))
             .collect::<Result<_, LocationError>>();
         let fetcher = Fetcher::new(fetching, events)?;
-        apply_netrc(&fetcher, recipe, events);
+        apply_netrc(&fetcher, &recipe.input_urls(), events);
         Ok(Self {
             repositories: repositories.map_err(|error| Failure::Recipe.error(error))?,
             store,
@@ -261,10 +261,9 @@ pub fn store_path(option: Option<&Path>) -> Result<PathBuf, AnyError> {
         })
 }
 
-/// Applies the user's netrc file to the servers that the recipe names.
-fn apply_netrc(fetcher: &Fetcher, recipe: &Recipe, events: &Events) {
-    let urls = recipe.input_urls().into_iter();
-    let servers: Vec<Location> = urls.filter_map(|url| url.parse().ok()).collect();
+/// Applies the user's netrc file to these servers.
+pub fn apply_netrc(fetcher: &Fetcher, urls: &[&str], events: &Events) {
+    let servers: Vec<Location> = urls.iter().filter_map(|url| url.parse().ok()).collect();
     let Some(path) = netrc::path().filter(|path| !servers.is_empty() && path.exists()) else {
         return;
     };

@@ -365,7 +365,16 @@ fn format_attempts(tries: &[Attempt]) -> String {
         return ": it has no mirrors".to_owned();
     }
     let lines = tries.iter().map(|one| format!("\n  {one}"));
-    format!(":{}", lines.collect::<String>())
+    let refused = tries
+        .iter()
+        .find(|one| matches!(one.fault, MirrorFault::Status { code: 401, .. }));
+    let host = refused.and_then(|one| one.location.as_url()?.host_str());
+    let advice = host.map(|host| {
+        format!(
+            "\n  to log in, add this line to ~/.netrc: machine {host} login NAME password SECRET"
+        )
+    });
+    format!(":{}", lines.chain(advice).collect::<String>())
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -26,7 +26,14 @@ const BLOCKED: u16 = 509;
 ///
 /// `client` must not follow redirects automatically.
 pub(crate) fn build_request(client: &Client, url: &Url, offset: u64) -> RequestBuilder {
-    let request = client.get(url.clone());
+    let mut request = client.get(url.clone());
+    // A caching proxy would answer with an old index for days. Files at these paths never change.
+    if !["/pool/", "/by-hash/", "/blobs/"]
+        .iter()
+        .any(|dir| url.path().contains(dir))
+    {
+        request = request.header(reqwest::header::CACHE_CONTROL, "max-age=0");
+    }
     if offset > 0 {
         request.header(RANGE, format!("bytes={offset}-"))
     } else {

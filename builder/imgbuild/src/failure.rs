@@ -171,6 +171,9 @@ impl Classified for PrintError {
 
 /// Renders recipe errors with underlined source excerpts.
 fn render_recipe_errors(mistakes: &RecipeErrors, theme: GraphicalTheme) -> String {
+    if let Some(text) = mistakes.format_if_too_wide() {
+        return text;
+    }
     let mut text = String::new();
     let handler = GraphicalReportHandler::new_themed(theme).with_width(100);
     match handler.render_report(&mut text, mistakes) {

@@ -270,7 +270,6 @@ impl Inspection {
             if last.replace(path) == Some(path) {
                 continue;
             }
-            let certificate = certificate.map_err(|error| damage_error(&error))?;
             let validity = certificate.validity();
             self.certificates.push(FoundCertificate {
                 file: format!("/{path}"),

@@ -21,8 +21,6 @@ pub enum CertificateError {
     Pem(String),
     #[error("the certificate cannot be read: {0}")]
     Der(String),
-    #[error("the certificate's validity is outside the range 1970 to 2106: {0}")]
-    Date(String),
 }
 
 impl Certificate {
@@ -70,15 +68,13 @@ impl Certificate {
     /// Returns [`CertificateError`] if the input is not a certificate or has trailing bytes.
     pub fn from_der(der: Vec<u8>) -> Result<Self, CertificateError> {
         let parsed = parse_der(&der)?;
+        // A CA may last for ever. Our own certificates lie well within the range of an `Epoch`.
         let instant = |time: x509_parser::time::ASN1Time| {
-            u64::try_from(time.timestamp())
-                .map_err(|error| error.to_string())
-                .and_then(|seconds| Epoch::try_from(seconds).map_err(|error| error.to_string()))
-                .map_err(CertificateError::Date)
+            Epoch::from_u32(u32::try_from(time.timestamp().max(0)).unwrap_or(u32::MAX))
         };
         let validity = Validity::from_certificate_times(
-            instant(parsed.validity().not_before)?,
-            instant(parsed.validity().not_after)?,
+            instant(parsed.validity().not_before),
+            instant(parsed.validity().not_after),
         );
         let subject = parsed.subject().to_string();
         let key = Digest::of(parsed.public_key().raw);

@@ -169,6 +169,37 @@ impl RecipeErrors {
     pub fn file_name(&self) -> &str {
         self.source.name()
     }
+
+    /// Formats the errors without excerpts, if one is in a file with lines that are too long for them.
+    pub fn format_if_too_wide(&self) -> Option<String> {
+        const WIDEST: usize = 10_000;
+        let files = self.mistakes.iter().flat_map(|it| {
+            it.file
+                .iter()
+                .chain(it.elsewhere.as_ref().map(|it| &it.file))
+        });
+        let mut lines = files
+            .chain([&self.source])
+            .flat_map(|file| file.inner().lines());
+        let describe = |mistake: &RecipeError| {
+            let file = mistake.file.as_ref().unwrap_or(&self.source);
+            let before = file.inner().get(..mistake.span.start).unwrap_or_default();
+            let line = before.matches('\n').count() + 1;
+            let column = before.chars().rev().take_while(|it| *it != '\n').count() + 1;
+            let help = mistake.help.iter().map(|help| format!("\n  help: {help}"));
+            format!(
+                "\n{}:{line}:{column}: {mistake}{}",
+                file.name(),
+                help.collect::<String>()
+            )
+        };
+        (lines.any(|line| line.len() > WIDEST)).then(|| {
+            format!(
+                "error: {self}{}",
+                self.mistakes.iter().map(describe).collect::<String>()
+            )
+        })
+    }
 }
 
 impl fmt::Display for RecipeErrors {

@@ -17,6 +17,7 @@ enum OpenStream {
     Reader {
         data: Bytes,
         position: usize,
+        is_file: bool,
     },
     Sink(Vec<u8>),
     /// A sink that no script reads.
@@ -47,7 +48,20 @@ impl Stream {
     /// Creates a stream that reads from `data`.
     pub fn reader(data: impl Into<Bytes>) -> Self {
         let data = data.into();
-        Self::wrap(OpenStream::Reader { data, position: 0 })
+        Self::wrap(OpenStream::Reader {
+            data,
+            position: 0,
+            is_file: false,
+        })
+    }
+
+    /// Like [`Self::reader`], for the content of a file.
+    pub(crate) fn file_reader(data: Bytes) -> Self {
+        Self::wrap(OpenStream::Reader {
+            data,
+            position: 0,
+            is_file: true,
+        })
     }
 
     /// Creates a stream that buffers writes for [`Stream::take`].
@@ -108,6 +122,13 @@ impl Stream {
         matches!(&*self.0.borrow(), OpenStream::Null)
     }
 
+    pub(crate) fn is_file(&self) -> bool {
+        matches!(
+            &*self.0.borrow(),
+            OpenStream::File { .. } | OpenStream::Reader { is_file: true, .. }
+        )
+    }
+
     /// Returns the device path if this stream is an endless device.
     pub fn endless_device(&self) -> Option<&'static str> {
         match &*self.0.borrow() {
@@ -120,7 +141,7 @@ impl Stream {
     pub fn read_all(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
         match &mut *self.0.borrow_mut() {
             OpenStream::Null => Ok(Bytes::new()),
-            OpenStream::Reader { data, position } => {
+            OpenStream::Reader { data, position, .. } => {
                 let rest = data.slice((*position).min(data.len())..);
                 *position = data.len();
                 Ok(rest)
@@ -144,7 +165,7 @@ impl Stream {
     pub fn read_line(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
         let (data, position) = match &mut *self.0.borrow_mut() {
             OpenStream::Null => return Ok(Bytes::new()),
-            OpenStream::Reader { data, position } => (data.clone(), *position),
+            OpenStream::Reader { data, position, .. } => (data.clone(), *position),
             OpenStream::File {
                 path,
                 position,

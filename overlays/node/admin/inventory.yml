@@ -4,7 +4,7 @@
 {{ group.name }}:
   hosts:
 {%- for node in group.nodes %}
-    {{ node.name }}:
+    "{{ node.name }}":
       ansible_host: "{{ node.address }}"
 {%- if node.port %}
       ansible_port: {{ node.port }}
@@ -14,6 +14,6 @@
     ansible_user: root
     # Host keys are listed by node name.
     ansible_ssh_common_args: >-
-      -o UserKnownHostsFile={% raw %}{{ inventory_dir }}{% endraw %}/ssh_known_hosts
+      -o {% raw %}{{ ('UserKnownHostsFile="' ~ inventory_dir | replace('%', '%%') ~ '/ssh_known_hosts"') | quote }}{% endraw %}
       -o HostKeyAlias={% raw %}{{ inventory_hostname }}{% endraw %}
 {%- endfor %}

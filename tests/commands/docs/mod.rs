@@ -108,8 +108,8 @@ fn readme_shows_a_whole_built_in_recipe() {
 }
 
 #[test]
-fn readme_lists_every_recipe() {
-    let readme = committed("README.md");
+fn manual_lists_every_recipe() {
+    let page = committed("docs/recipes.md");
     let printed = must(imgbuild().args(["recipes", "--json"]));
     let line: serde_json::Value = serde_json::from_str(&printed).unwrap();
     let recipes = line["data"].as_array().unwrap();
@@ -122,8 +122,8 @@ fn readme_lists_every_recipe() {
     for recipe in recipes {
         let written = format!("| `{}` |", recipe["name"].as_str().unwrap());
         assert!(
-            readme.contains(&written),
-            "the README's table lacks {written}"
+            page.contains(&written),
+            "the table of recipes lacks {written}"
         );
     }
 }

@@ -440,6 +440,8 @@ fn os_list_for_raspberry_pi_imager_is_accurate() {
     must(list.args(["--base-url", "https://images.example.org/home"]));
     let list: Value =
         serde_json::from_slice(&fs_err::read(out.join("os-list.json")).unwrap()).unwrap();
+    // Imager 2 needs a device to choose. One without tags shows every image.
+    assert_eq!(list["imager"]["devices"][0]["tags"], serde_json::json!([]));
     let items = list["os_list"].as_array().unwrap();
     assert_eq!(items.len(), 1);
     for item in items {

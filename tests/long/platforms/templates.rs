@@ -1,12 +1,12 @@
 //! Clones of a release's template, which take their node layers from configuration disks.
 
 use crate::support::fixtures::inputs::{recipe_copy, replace_in};
+use crate::support::program::bash::bash_in;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::qemu::ChangedQemu;
-use crate::support::{imgbuild, must, scratch};
+use crate::support::{must, scratch};
 use std::path::Path;
-use std::process::Command;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
@@ -61,16 +61,7 @@ fn clones_form_a_cluster_reboot_without_their_disks_and_take_a_deploy() {
         "[image]\n",
         "[image]\nformats = [\"qcow2\"]\nkernel_modules = \"needed\"\n",
     );
-    let run = |script: &str| {
-        let mut shell = Command::new("sh");
-        let program = imgbuild();
-        let variables = program
-            .get_envs()
-            .filter_map(|(name, value)| Some((name, value?)));
-        shell.envs(variables).env("IMGBUILD", program.get_program());
-        let script = format!("imgbuild() {{ \"$IMGBUILD\" \"$@\"; }}\n{script}");
-        must(shell.current_dir(dir).args(["-ec", &script]))
-    };
+    let run = |script: &str| must(&mut bash_in(dir, script));
     run("minisign -G -W -p key.pub -s key.sec
         imgbuild release vm-3node.toml --sign-key key.sec --out release
         imgbuild build vm-3node.toml --from release --key key.pub --format config-disk --out own

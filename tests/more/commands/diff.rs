@@ -224,8 +224,7 @@ fn no_secret_appears_in_any_form() {
         "diff --json".to_owned(),
     ];
     lines.extend(
-        ["rendered", "closed", "ignored", "url"]
-            .map(|file| format!("show --node node1 --file /etc/{file}")),
+        ["rendered", "closed", "url"].map(|file| format!("show --node node1 --file /etc/{file}")),
     );
     let outputs = lines.iter().map(|line| run(&mut checkout.imgbuild(line)));
     let outputs: Vec<String> = outputs
@@ -259,7 +258,7 @@ fn unpack_node(checkout: &Checkout) -> BTreeMap<String, String> {
     let mut paths = BTreeMap::new();
     // The other layers do not change here, and take long to unpack.
     let is_changing = |layer: &&PathBuf| {
-        ["/20-", "public"]
+        ["/20-", "/15-files"]
             .iter()
             .any(|it| layer.to_str().unwrap().contains(it))
     };
@@ -309,7 +308,7 @@ fn draw_sections(rng: &mut StdRng) -> String {
 
 #[test]
 fn changed_paths_equal_those_of_the_unpacked_layers() {
-    let checkout = Checkout::new("", &[]);
+    let checkout = Checkout::new(SERVICE, &[]);
     let base = fs_err::read_to_string(checkout.path(RECIPE)).unwrap();
     let (mut rng, mut before) = (StdRng::seed_from_u64(1), unpack_node(&checkout));
     for round in 0..6 {

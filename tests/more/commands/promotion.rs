@@ -49,7 +49,7 @@ fn takes_the_tested_pins_after_the_mirror_has_moved_on() {
     let (before, staging) = (read_lock(&home, "prod.lock"), home.text());
     let output = printed(&mut home.imgbuild(PROMOTE));
     assert_eq!(package(&home.path("prod.lock"), "zlib1g").version, tested);
-    let (_, untested) = output.split_once("has not tested").unwrap();
+    let (_, untested) = output.split_once("not tested by").unwrap();
     assert!(
         untested.contains("extra") && !untested.contains("zlib1g"),
         "{output}"
@@ -57,10 +57,9 @@ fn takes_the_tested_pins_after_the_mirror_has_moved_on() {
     assert_eq!(home.text(), staging);
 
     let (after, other) = (read_lock(&home, "prod.lock"), read_lock(&home, "home.lock"));
-    for key in ["id", "secret"] {
-        assert_eq!(after[key], before[key]);
-        assert_ne!(after[key], other[key]);
-    }
+    assert_eq!(after["secret"], before["secret"]);
+    assert_ne!(after["secret"], other["secret"]);
+    assert_eq!(after.get("ids"), before.get("ids"));
     must(&mut home.imgbuild("build prod.toml --format layers"));
     must(&mut home.imgbuild(PROMOTE));
     assert_eq!(read_lock(&home, "prod.lock"), after);

@@ -61,6 +61,11 @@ fn build_into(
 
     // The store and the shared layers: fetch, verify, compile and compose whatever is missing.
     let assembly = Assembly::realise(request, plan, request.boot_keys(&keys.secret)?)?;
+    match assembly.check_config_lines() {
+        Err(error) if keys.is_new || hazards::is_first_build(request) => return Err(error),
+        Err(error) => request.events.warn(error.to_string()),
+        Ok(()) => {}
+    }
     // Each node's layer, and its disk in each format.
     let images = formats::write(&assembly, &composer, &keys.secret, &mut out)?;
 

@@ -15,7 +15,7 @@ use crate::project::request::BuildRequest;
 use crate::realise::timing::run_timed;
 use crate::realise::{Realisation, StepError};
 use crate::steps::node;
-use imgbuild_base::{AnyError, Arch, NodeName};
+use imgbuild_base::{AnyError, Arch, Failure, NodeName};
 use imgbuild_cluster::Composer;
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use rayon::prelude::*;
@@ -83,6 +83,23 @@ impl<'a> Assembly<'a> {
 
     pub const fn request(&self) -> &'a BuildRequest {
         self.request
+    }
+
+    /// Fails if a Raspberry Pi's firmware would skip an overlay or a parameter in a node's config.txt.
+    /// That is a [hazard](crate::project::hazards), which shows only with the kernel's device trees.
+    pub fn check_config_lines(&self) -> Result<(), AnyError> {
+        for node in self.request.nodes() {
+            let lines = &node.system.config_txt;
+            if lines.iter().any(|line| line.key().starts_with("dt")) {
+                let boot = &self.shared_disk(&node.name)?.content()?.boot;
+                imgbuild_system::boot::check_config_lines(boot, lines).map_err(|error| {
+                    Failure::Recipe.error(error).hint(
+                        "remove that line, or write an overlay for Debian's device trees: see \"config.txt\" in docs/cards.md",
+                    )
+                })?;
+            }
+        }
+        Ok(())
     }
 
     pub fn boot_keys(&self) -> Option<&BootKeys> {

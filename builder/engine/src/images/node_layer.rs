@@ -53,10 +53,10 @@ impl Classified for NodeLayerError {
             Self::RejectedSecret(_) => Failure::Recipe.hint(
                 "check that each secret is valid where it is used, for example that it is a single line",
             ),
-            Self::Clock(ClockError::NotYetValid { .. }) => Failure::Other.hint(
-"run `imgbuild lock NAME --renew` to advance that date, or put a CA's certificate into \
-                 /usr/local/share/ca-certificates"),
-Self::Clock(_) => Failure::Other.into(),
+            Self::Clock(ClockError::NotYetValid { .. }) => {
+                Failure::Other.hint("run `imgbuild lock NAME --renew` to advance that date")
+            }
+            Self::Clock(_) => Failure::Other.into(),
         }
     }
 }
@@ -179,7 +179,7 @@ pub(super) fn compose_with(
     for warning in warnings.into_iter().chain(own.warnings()) {
         events.warn_once(warning);
     }
-    imgbuild_cluster::check_clock(&tree)?;
+    imgbuild_cluster::check_clock(&tree, node)?;
     Ok(tree)
 }
 

@@ -78,6 +78,27 @@ pub struct NewLock {
     file: Arc<LockFile>,
 }
 
+/// To a script on a node, a changed answer looks like an upgrade, in which the existing settings win.
+/// Reconfiguring instead would be dangerous: slapd then moves its database away.
+fn note_answers_of_node_scripts(project: &Project, events: &Events) {
+    let mut packages = std::collections::BTreeSet::new();
+    for base in project.recipe.bases() {
+        let owners = || {
+            base.debconf
+                .keys()
+                .filter_map(|it| it.as_str().split('/').next())
+        };
+        let asking = base.node_scripts.iter().map(|package| package.as_str());
+        packages.extend(asking.filter(|name| owners().any(|owner| name.starts_with(owner))));
+    }
+    for package in packages {
+        events.note(format!(
+            "only new nodes get the answers for {package} in `image.debconf`: on the others, change \
+             its settings with its own tools"
+        ));
+    }
+}
+
 impl NewLock {
     /// Locks a recipe. Writes only to the store.
     pub fn create(
@@ -126,6 +147,9 @@ impl NewLock {
             &AuthorityFiles::default(),
             new.certificates_start(),
         )?;
+        if old.is_some() {
+            note_answers_of_node_scripts(project, events);
+        }
         let is_written = project
             .lock_file()?
             .is_some_and(|(text, _)| new.is_written_as(&text));

@@ -237,7 +237,7 @@ fn parse_inventory(text: &str) -> Vec<RecordedNode> {
     let pairs = text.lines().zip(text.lines().skip(1));
     let nodes = pairs.filter_map(|(name, host)| {
         let address = host.trim().strip_prefix("ansible_host: ")?;
-        let name = name.trim().strip_suffix(':')?;
+        let name = name.trim().strip_suffix(':')?.trim_matches('"');
         RecordedNode::parse(&format!("{name} {}", address.trim_matches('"')))
     });
     nodes.collect()

@@ -54,6 +54,7 @@ pub(crate) fn find(project: &Project, secret: &Path, sources: &RecipeFiles) -> V
     let mut found = Vec::from_iter(project.hazards.clone().map(AnyError::from));
     found.extend(find_tracked_inputs(project, secret));
     found.extend(find_exposed_secrets(project, sources));
+    found.extend(super::etcd_variables::find_ignored(project, sources));
     found
 }
 
@@ -86,7 +87,7 @@ pub(crate) fn has_earlier_build(out: &Path) -> bool {
 }
 
 /// A new checkout has no earlier build either, so naming the nodes marks a cluster as existing.
-fn is_first_build(request: &BuildRequest) -> bool {
+pub(crate) fn is_first_build(request: &BuildRequest) -> bool {
     let has_secret = request.secret().exists().unwrap_or(true);
     !has_secret || !request.names_nodes && !has_earlier_build(&request.out)
 }

@@ -4,6 +4,7 @@ pub mod authority;
 pub mod base_url;
 pub mod boot_keys;
 pub mod epoch;
+mod etcd_variables;
 pub mod expiry;
 pub mod formats;
 pub mod hazards;

@@ -40,7 +40,7 @@ pub struct ComposeBase {
 impl Step for ComposeBase {
     const KIND: StepKind = StepKind {
         name: "compose",
-        version: 7,
+        version: 8,
         doing: (
             "composing the base system",
             "composing the base system for {}",

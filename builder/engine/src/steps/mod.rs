@@ -41,7 +41,7 @@ mod tests {
             (go::FetchToolchain::KIND, "go-toolchain", 1),
             (go::FetchModules::KIND, "go-modules", 1),
             (unpack::UnpackPackage::KIND, "unpack", 3),
-            (compose::ComposeBase::KIND, "compose", 7),
+            (compose::ComposeBase::KIND, "compose", 8),
             (base_layer::WriteBaseLayer::KIND, "base-layer", 5),
             (modules_layer::WriteModulesLayer::KIND, "modules-layer", 1),
             (boot_files::MakeBootFiles::KIND, "boot", 6),

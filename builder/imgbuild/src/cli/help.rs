@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 
 /// The command groups, matching docs/commands.md.
-const GROUPS: [(&str, &[&str]); 6] = [
+const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Build",
         &[
@@ -44,11 +44,14 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "replace-disk",
             "reboot",
             "shutdown",
+            "pki",
+            "secret",
         ],
     ),
-    ("Keys", &["pki", "secret"]),
-    ("Store, caches, fleets", &["store", "cache", "fleet"]),
-    ("The program itself", &["completions", "man", "reference"]),
+    (
+        "Other",
+        &["store", "cache", "fleet", "completions", "man", "reference"],
+    ),
 ];
 
 /// The `imgbuild help` topic for the shared options.
@@ -92,7 +95,10 @@ pub(super) fn with_compact_help(grammar: Command) -> Command {
         .mut_args(shorten_help)
         .subcommand(page.help_template("{before-help}{all-args}"))
         .long_about(None::<&str>)
-        .override_usage("imgbuild COMMAND [OPTIONS]")
+        .override_usage(
+            "imgbuild --recipe NAME    (short for `imgbuild build NAME`)\n       \
+             imgbuild COMMAND [OPTIONS]",
+        )
         .help_template(TOP)
         .after_help(text)
 }

@@ -4,7 +4,7 @@ use super::args::{IdentityArgs, PkiArgs, PkiCommand};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, render_table};
-use imgbuild_base::{AnyError, Epoch, Failure, date, with_causes};
+use imgbuild_base::{AnyError, Epoch, Failure, date};
 use imgbuild_cluster::{ClientRequest, Composer, RecipeFiles};
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{make_private_dir, put_file};
@@ -113,8 +113,6 @@ fn show_certificates(
     for found in std::iter::once(Ok(("admin".to_owned(), "", admin))).chain(trees) {
         let (place, root, tree) = found?;
         for (path, certificate) in imgbuild_cluster::leaf_certificates(&tree, &authorities) {
-            let certificate =
-                certificate.map_err(|error| Failure::Other.error(with_causes(&error)))?;
             rows.push(row(&place, format!("{root}{path}"), &certificate));
         }
     }

@@ -49,8 +49,20 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
             .with_secret(&args.opening.options(args.secret.as_ref()))
     };
     hazards::refuse_for_release(&build)?;
+    let recipe = &build.project.recipe;
+    let fits = |format: &&ImageFormat| recipe.machines().into_iter().any(|it| format.is_for(it));
+    if let Some(format) = args.format.iter().find(|format| !fits(format)) {
+        let error = imgbuild_base::Failure::Usage.error(format!(
+            "no node of this recipe boots from a {format} template"
+        ));
+        return Err(error.hint("omit --format"));
+    }
+    let formats = match &args.format[..] {
+        [] => recipe.image.formats.clone(),
+        given => given.iter().copied().collect(),
+    };
     let released = release::release(&release::ReleaseRequest {
-        formats: build.project.recipe.image.formats.clone(),
+        formats,
         build,
         out,
         secrets: args.with_secrets,

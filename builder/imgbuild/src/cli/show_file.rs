@@ -233,7 +233,7 @@ fn displayable_text(
     match std::str::from_utf8(bytes) {
         _ if !is_template && !mode.is_public() => Ok(format!("{HIDDEN}\n")),
         Ok(text) if text.contains("PRIVATE KEY-----") => Ok(format!("{HIDDEN}\n")),
-        Ok(text) => Ok(text.to_owned()),
+        Ok(text) => Ok(imgbuild_base::credentials::hide(text)),
         Err(_) => Err(Failure::Usage.error(format!("{path} is not text"))),
     }
 }

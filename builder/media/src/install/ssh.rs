@@ -1,7 +1,7 @@
 //! The connection to a rescue system. It uses the user's ssh and its settings, except for host keys.
 
 use imgbuild_base::{AnyError, Failure, Untrusted, quoted};
-use imgbuild_engine::output::private_temp_dir;
+use imgbuild_engine::output::private_socket_dir;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -85,7 +85,7 @@ impl UnverifiedHost {
         Ok(Self {
             name: name.to_owned(),
             options: options.to_vec(),
-            dir: private_temp_dir("imgbuild-")?,
+            dir: private_socket_dir("imgbuild-")?,
         })
     }
 

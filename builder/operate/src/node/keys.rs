@@ -10,7 +10,7 @@ use imgbuild_base::{AnyError, Failure, NodeName, with_causes};
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_cluster::access::{deploy_key, known_hosts};
 use imgbuild_engine::output::partial::PartialPath;
-use imgbuild_engine::output::private_temp_dir;
+use imgbuild_engine::output::private_socket_dir;
 use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
@@ -48,7 +48,7 @@ impl SshKeys {
         hosts: HostKeyGenerations,
         logins: Arc<Logins>,
     ) -> Result<Self, AnyError> {
-        remove_abandoned(&std::env::temp_dir(), PREFIX);
+        remove_abandoned(&imgbuild_engine::output::socket_temp_root(), PREFIX);
         // While the secret is being replaced, some nodes accept only the former one's key.
         let keys = secret.history().take(2).map(deploy_key);
         let keys = keys.collect::<Result<Vec<_>, _>>()?;
@@ -68,7 +68,7 @@ impl SshKeys {
         agent: SshAgent,
         logins: Arc<Logins>,
     ) -> io::Result<Self> {
-        let dir = private_temp_dir(PREFIX)?;
+        let dir = private_socket_dir(PREFIX)?;
         let dir = PartialPath::new(dir.keep());
         write_private(&dir.path().join("key.pub"), public)?;
         write_private(&dir.path().join("known_hosts"), known)?;

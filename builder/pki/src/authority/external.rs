@@ -1,18 +1,16 @@
 //! User-supplied CAs.
 
-use super::Authority;
 use super::limits::{LimitError, SigningLimits};
+use super::signer::Signer;
+use super::{Authority, key_identifier};
 use crate::certificate::parse_der;
 use crate::key::KeyPair;
 use crate::{Certificate, CertificateError, PrivateKeyError};
 use imgbuild_base::{Epoch, date};
-use rcgen::{
-    CertificateParams, DistinguishedName, DnType, DnValue, Issuer, KeyIdMethod, SerialNumber,
-};
-use x509_parser::asn1_rs::Tag;
+use x509_parser::error::X509Error;
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::prelude::X509Certificate;
-use x509_parser::x509::X509Name;
+use x509_parser::x509::X509Version;
 
 /// An error loading a user-supplied CA certificate and key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -27,10 +25,6 @@ pub enum ExternalCaError {
     NotAuthority(String),
     #[error("{0:?} cannot sign certificates: its key usage does not include keyCertSign")]
     MayNotSign(String),
-    /// The certificate has no key identifier for issued certificates to refer to (RFC 5280
-    /// 4.2.1.2).
-    #[error("{0:?} has no subject key identifier, which RFC 5280 requires of a CA")]
-    NoKeyIdentifier(String),
     #[error(
         "{name:?} expired on {}, but the certificates would be valid from {}: renew it, or lock \
          again if the lock's epoch is wrong",
@@ -64,13 +58,6 @@ pub enum ExternalCaError {
     },
     #[error(transparent)]
     Limit(#[from] LimitError),
-    /// The subject cannot be reproduced byte for byte as an issuer name, because it has a
-    /// multi-valued component, a repeated attribute or an unusual string type.
-    #[error(
-        "the name {0:?} cannot be used as an issuer: expected every attribute once, each in its \
-         own component, as UTF-8, printable or IA5 text"
-    )]
-    Name(String),
 }
 
 impl Authority {
@@ -104,13 +91,9 @@ impl Authority {
                 ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
                 _ => None,
             })
-            .ok_or_else(|| ExternalCaError::NoKeyIdentifier(subject.clone()))?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name = issuer_name(parsed.subject())
-            .filter(|name| encodes_identically(name, &key, parsed.subject().as_raw()))
-            .ok_or(ExternalCaError::Name(subject))?;
-        params.key_identifier_method = KeyIdMethod::PreSpecified(key_id.clone());
-        let issuer = Issuer::new(params, key);
+            // Verifiers compare key identifiers only if the CA has one.
+            .unwrap_or_else(|| key_identifier(key.public()));
+        let signer = Signer::new(key, &key_id, parsed.subject().as_raw());
         let shown = std::iter::once(&certificate).chain(&certificates);
         let chain = shown.filter(|shown| !shown.is_self_issued()).cloned();
         Ok(Self {
@@ -118,7 +101,7 @@ impl Authority {
             certificate,
             above: certificates,
             key_id,
-            issuer,
+            signer,
             limits,
         })
     }
@@ -142,7 +125,8 @@ fn check_chain(certificates: &[Certificate], now: Epoch) -> Result<(), ExternalC
             && (lower_parsed.issuer().as_raw() != parsed.subject().as_raw()
                 || lower_parsed
                     .verify_signature(Some(parsed.public_key()))
-                    .is_err())
+                    // Go and OpenSSL know more algorithms, such as ECDSA on P-521.
+                    .is_err_and(|error| error != X509Error::SignatureUnsupportedAlgorithm))
         {
             return Err(ExternalCaError::Chain {
                 subject: lower.subject().to_owned(),
@@ -160,9 +144,12 @@ fn check_authority(
     depth: usize,
 ) -> Result<(), ExternalCaError> {
     let name = || certificate.subject().to_owned();
-    let unreadable = |error: x509_parser::error::X509Error| {
-        ExternalCaError::Certificate(CertificateError::Der(error.to_string()))
-    };
+    let unreadable =
+        |error: X509Error| ExternalCaError::Certificate(CertificateError::Der(error.to_string()));
+    // Version 1 has no extensions. Such a certificate can only be a root.
+    if parsed.version() == X509Version::V1 && certificate.is_self_issued() {
+        return Ok(());
+    }
     let constraints = parsed.basic_constraints().map_err(unreadable)?;
     let Some(constraints) = constraints.filter(|constraints| constraints.value.ca) else {
         return Err(ExternalCaError::NotAuthority(name()));
@@ -181,33 +168,4 @@ fn check_authority(
         return Err(ExternalCaError::MayNotSign(name()));
     }
     Ok(())
-}
-
-/// Converts a certificate's subject to rcgen's type, or returns `None` if it cannot be represented.
-fn issuer_name(subject: &X509Name<'_>) -> Option<DistinguishedName> {
-    let mut name = DistinguishedName::new();
-    for component in subject.iter_rdn() {
-        for attribute in component.iter() {
-            let oid: Vec<u64> = attribute.attr_type().iter()?.collect();
-            let text = attribute.as_str().ok()?;
-            let value = match attribute.attr_value().tag() {
-                Tag::Utf8String => DnValue::Utf8String(text.to_owned()),
-                Tag::PrintableString => DnValue::PrintableString(text.try_into().ok()?),
-                Tag::Ia5String => DnValue::Ia5String(text.try_into().ok()?),
-                _ => return None,
-            };
-            name.push(DnType::from_oid(&oid), value);
-        }
-    }
-    Some(name)
-}
-
-/// Whether `name` encodes to exactly `expected`. Verifiers compare the encoded bytes.
-fn encodes_identically(name: &DistinguishedName, key: &KeyPair, expected: &[u8]) -> bool {
-    let mut params = CertificateParams::default();
-    params.distinguished_name = name.clone();
-    params.serial_number = Some(SerialNumber::from(1));
-    params.self_signed(key).is_ok_and(|trial| {
-        parse_der(trial.der()).is_ok_and(|trial| trial.issuer().as_raw() == expected)
-    })
 }

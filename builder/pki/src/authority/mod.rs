@@ -1,9 +1,11 @@
 mod external;
 mod limits;
+mod signer;
 
 pub use external::ExternalCaError;
 pub use limits::LimitError;
 
+use crate::certificate::parse_der;
 use crate::key::KeyPair;
 use crate::serial::{CertificateContent, Subject, derive_serial};
 use crate::spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
@@ -14,7 +16,7 @@ use crate::{
 use imgbuild_base::{Classified, DAY, Epoch, ErrorClass, Failure, date};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyIdMethod, KeyUsagePurpose, SanType, SerialNumber,
+    KeyIdMethod, KeyUsagePurpose, SanType, SerialNumber,
 };
 
 /// Maximum length of a common name in characters (RFC 5280 A.1, `ub-common-name`).
@@ -105,7 +107,7 @@ pub struct Authority {
     /// The known parent CAs, nearest first.
     above: Vec<Certificate>,
     key_id: Vec<u8>,
-    issuer: Issuer<'static, KeyPair>,
+    signer: signer::Signer,
     limits: limits::SigningLimits,
 }
 
@@ -147,8 +149,8 @@ impl Authority {
             certificate: Certificate::from_der(made.der().to_vec())?,
             chain: Vec::new(),
             above: Vec::new(),
+            signer: signer::Signer::new(key, &key_id, parse_der(made.der())?.subject().as_raw()),
             key_id,
-            issuer: Issuer::new(params, key),
             limits: limits::SigningLimits::default(),
         })
     }
@@ -176,7 +178,7 @@ impl Authority {
     /// # Errors
     /// Returns [`PrivateKeyError::Encoding`] if the key cannot be encoded.
     pub fn expose_key(&self) -> Result<PrivateText, PrivateKeyError> {
-        self.issuer.key().to_pem()
+        self.signer.key.to_pem()
     }
 
     /// Derives a key from `secret` and issues the certificate that `spec` describes.
@@ -239,11 +241,10 @@ impl Authority {
             subject: Subject::Leaf(spec),
         };
         fill_derived_fields(&mut params, &key_id, &content);
-        let made = params
-            .signed_by(&key, &self.issuer)
+        let made = (self.signer.sign(&params, &key))
             .map_err(|error| IssueError::Encoding(name.to_owned(), error))?;
         Ok(Issued {
-            certificate: Certificate::from_der(made.der().to_vec())?,
+            certificate: Certificate::from_der(made)?,
             chain: self.chain.clone(),
             key: key.to_pem()?,
         })

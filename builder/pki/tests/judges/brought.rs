@@ -256,9 +256,6 @@ fn rejects_unusable_external_cas() {
     foreign_authority(&desk, P256, "/CN=a", leaf);
     assert!(matches!(refusal(&desk), ExternalCaError::NotAuthority(_)));
 
-    foreign_authority(&desk, P256, "/OU=a/OU=b/CN=c", CA);
-    assert!(matches!(refusal(&desk), ExternalCaError::Name(_)));
-
     foreign_authority(&desk, P256, "/CN=a", CA);
     let read = |name: &str| fs::read_to_string(desk.path().join(name)).unwrap();
     let late = Epoch::from_u32(4_200_000_000);

@@ -47,6 +47,7 @@ impl<'a> SignedRelease<'a> {
     fn open(request: &'a BuildRequest, place: &'a str, key: &PublicKey) -> Result<Self, AnyError> {
         let location = ReleaseLocation::parse(place)?;
         let fetcher = &request.resources.fetcher;
+        imgbuild_engine::resources::apply_netrc(fetcher, &[place], &request.events);
         let sums = fetch_checksums(&location, fetcher, Some(key), &request.events);
         let sums = sums.map_err(|error| match error {
             VerifyError::NoSignature { .. } => AnyError::from(error)

@@ -75,6 +75,7 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
     }
     build.project.check_edition()?;
     let assembly = Assembly::realise(build, build.plan()?, boot_keys)?;
+    assembly.check_config_lines()?;
     let secure_boot = secure_boot::write(&assembly, &staging)?;
     let images = write_images(request, &assembly, secret.as_ref(), &staging)?;
     let layers = write_layers(&assembly, &staging)?;

@@ -57,6 +57,7 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyErro
         ..FetchOptions::default()
     };
     let fetcher = Fetcher::new(options, &request.events).map_err(VerifyError::Downloads)?;
+    imgbuild_engine::resources::apply_netrc(&fetcher, &[request.place], &request.events);
     let place = ReleaseLocation::parse(request.place)?;
     let has = |directory: &Path, name| directory.join(name).exists();
     if let Some(directory) = place.directory()

@@ -154,7 +154,7 @@ fn check_results(
 ) -> Result<(), VerifyError> {
     let parse = |text: &[u8]| serde_json::from_slice::<StepResults>(text).ok();
     let released = STEPS.parse().ok().and_then(|path| files.read(&path));
-    let rebuilt = parse(&fs_err::read(again.join(STEPS))?).unwrap_or_default();
+    let rebuilt = parse(&imgbuild_base::input::read(again.join(STEPS))?).unwrap_or_default();
     let Some(released) = released.and_then(|text| parse(&text)) else {
         problems.add(format!("{STEPS} cannot be read"));
         return Ok(());

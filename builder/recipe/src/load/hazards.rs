@@ -3,7 +3,8 @@
 
 use crate::checker::error_at;
 use crate::error::RecipeError;
-use crate::resolved::Recipe;
+use crate::etcd_options::OptionValue;
+use crate::resolved::{KeyKind, Recipe};
 use regex::Regex;
 use std::sync::LazyLock;
 use toml::Spanned;
@@ -31,6 +32,9 @@ pub fn find_secret_tag(text: &str) -> Option<&str> {
 
 pub(super) fn find(document: &DeTable<'_>, recipe: &Recipe) -> Vec<RecipeError> {
     let mut found = Vec::from_iter(find_roles_without_users(document, recipe));
+    found.extend(
+        (0..recipe.nodes.len()).find_map(|index| find_useless_suites(document, recipe, index)),
+    );
     document
         .values()
         .for_each(|value| add_secret_tags(value, &mut found));
@@ -46,6 +50,65 @@ fn find_roles_without_users(document: &DeTable<'_>, recipe: &Recipe) -> Option<R
         .rights
         .is_none()
         .then(|| error.help("add an [[etcd.user]] for each client, or remove the roles"))
+}
+
+/// Checks that etcd starts with a node's cipher suites, and that a client of TLS 1.2 can use one. HTTP/2
+/// needs AES-128-GCM in the list, and allows only ephemeral keys and AEAD (RFC 9113 9.2.2).
+fn find_useless_suites(
+    document: &DeTable<'_>,
+    recipe: &Recipe,
+    index: usize,
+) -> Option<RecipeError> {
+    const OPTION: &str = "cipher-suites";
+    let node = recipe.nodes[index].member()?;
+    let OptionValue::List(suites) = node.tuning.options.get(OPTION)? else {
+        return None;
+    };
+    let key = node.pki.leaf.key;
+    let prefix = match key {
+        KeyKind::P256 | KeyKind::Ed25519 => "TLS_ECDHE_ECDSA_",
+        KeyKind::Rsa2048 | KeyKind::Rsa4096 => "TLS_ECDHE_RSA_",
+    };
+    let is_required = |it: &String| it.contains("_ECDHE_") && it.ends_with("AES_128_GCM_SHA256");
+    let is_usable =
+        |it: &String| it.starts_with(prefix) && (it.contains("GCM") || it.contains("CHACHA"));
+    let (problem, label) = if suites.is_empty() {
+        return None;
+    } else if !suites.iter().any(is_required) {
+        (
+            "HTTP/2 requires a suite with AES_128_GCM_SHA256".to_owned(),
+            "etcd refuses to start",
+        )
+    } else if !suites.iter().any(is_usable) {
+        let problem = format!(
+            "none of them works with the certificates' keys, {}",
+            key.as_str()
+        );
+        (problem, "clients of TLS 1.2 cannot connect")
+    } else {
+        return None;
+    };
+    let locate = |etcd: Option<&Spanned<DeValue<'_>>>| {
+        Some(
+            etcd?
+                .get_ref()
+                .get("options")?
+                .get_ref()
+                .get(OPTION)?
+                .span(),
+        )
+    };
+    let section = document
+        .get("node")
+        .and_then(|nodes| nodes.get_ref().get(index));
+    let span = locate(section.and_then(|node| node.get_ref().get("etcd")))
+        .or_else(|| locate(document.get("etcd")));
+    let error = error_at(span.unwrap_or_default(), format!("`{OPTION}`: {problem}"));
+    Some(
+        error
+            .label(label)
+            .help(format!("add \"{prefix}WITH_AES_128_GCM_SHA256\"")),
+    )
 }
 
 fn add_secret_tags(value: &Spanned<DeValue<'_>>, found: &mut Vec<RecipeError>) {

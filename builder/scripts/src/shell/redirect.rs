@@ -156,7 +156,7 @@ impl Shell<'_> {
             randomness::refuse_value(self.world, &self.process.at, path).map_err(Unwind::from)?;
         }
         match self.world.files.read(&self.process.absolute(path)) {
-            Ok(content) => Ok(Stream::reader(content)),
+            Ok(content) => Ok(Stream::file_reader(content)),
             // Opening the device is harmless. Only reading from it aborts the script.
             Err(FileError::Endless(device)) => Ok(Stream::endless(device)),
             Err(FileError::IsDirectory) => Ok(Stream::null()),

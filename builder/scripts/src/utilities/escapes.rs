@@ -1,4 +1,4 @@
-//! Backslash escapes for echo and printf (POSIX echo and printf, XSI).
+//! Backslash escapes for echo and printf (POSIX echo and printf, XSI), awk and sed.
 
 use crate::text::stand_in;
 
@@ -21,15 +21,8 @@ pub(super) fn expand_escapes(text: &str, rules: EscapeSyntax, to: &mut String) -
             continue;
         }
         match chars.peek().copied() {
-            Some('a') => to.push('\u{7}'),
-            Some('b') => to.push('\u{8}'),
-            Some('f') => to.push('\u{c}'),
-            Some('n') => to.push('\n'),
-            Some('r') => to.push('\r'),
-            Some('t') => to.push('\t'),
-            Some('v') => to.push('\u{b}'),
+            Some(letter) if find_control(letter).is_some() => to.extend(find_control(letter)),
             Some('\\') => to.push('\\'),
-            Some('"') if rules == EscapeSyntax::Format => to.push('"'),
             Some('c') if rules == EscapeSyntax::Echo => return false,
             Some('e') => to.push('\u{1b}'),
             Some(digit) if digit.is_digit(8) => {
@@ -45,7 +38,7 @@ pub(super) fn expand_escapes(text: &str, rules: EscapeSyntax, to: &mut String) -
                     digits += 1;
                     chars.next();
                 }
-                push_byte(value, to);
+                to.push(byte_to_char(value));
                 continue;
             }
             _ => {
@@ -58,12 +51,71 @@ pub(super) fn expand_escapes(text: &str, rules: EscapeSyntax, to: &mut String) -
     true
 }
 
-/// Appends a byte, escaping it if it is not ASCII so that it is written out unchanged.
-fn push_byte(value: u32, to: &mut String) {
-    let byte = u8::try_from(value & 0xff).unwrap_or(0);
-    to.push(if byte.is_ascii() {
+/// Returns a byte as a character that is written out unchanged.
+pub(super) fn byte_to_char(value: u32) -> char {
+    let byte = value.to_le_bytes()[0];
+    if byte.is_ascii() {
         char::from(byte)
     } else {
         stand_in(byte)
-    });
+    }
+}
+
+/// Returns text with one character for each byte, for the tools that do not know UTF-8.
+pub(super) fn split_into_bytes(text: &str) -> String {
+    crate::encode(text)
+        .iter()
+        .map(|byte| byte_to_char(u32::from(*byte)))
+        .collect()
+}
+
+/// Returns the control character for the letter after a backslash.
+pub(super) fn find_control(letter: char) -> Option<char> {
+    let mut pairs = "abfnrtv".chars().zip("\x07\x08\x0c\n\r\t\x0b".chars());
+    Some(pairs.find(|(own, _)| *own == letter)?.1)
+}
+
+/// Removes up to `most` digits from `rest`, and returns the byte that they stand for.
+pub(super) fn read_byte(rest: &mut &[char], radix: u32, most: usize) -> Option<char> {
+    let digits: Vec<u32> = rest
+        .iter()
+        .take(most)
+        .map_while(|it| it.to_digit(radix))
+        .collect();
+    *rest = &rest[digits.len()..];
+    digits
+        .into_iter()
+        .reduce(|value, digit| value * radix + digit)
+        .map(byte_to_char)
+}
+
+/// Removes one of awk's escapes from the text after a backslash.
+pub(super) fn read_awk_escape(rest: &mut &[char]) -> Option<char> {
+    let (char, mut after) = match *rest {
+        ['0'..='7', ..] => return read_byte(rest, 8, 3),
+        [char, after @ ..] => (*char, after),
+        [] => return None,
+    };
+    let found = match char {
+        'x' => read_byte(&mut after, 16, 2)?,
+        '\\' | '"' | '/' => char,
+        letter => find_control(letter)?,
+    };
+    *rest = after;
+    Some(found)
+}
+
+/// Removes one of sed's escapes from the text after a backslash.
+pub(super) fn read_sed_escape(rest: &mut &[char]) -> Option<char> {
+    let mut after = *rest;
+    let found = match after.split_off_first()? {
+        'b' => return None,
+        'c' => byte_to_char(u32::from(after.split_off_first()?.to_ascii_uppercase()) ^ 0x40),
+        'd' => read_byte(&mut after, 10, 3)?,
+        'o' => read_byte(&mut after, 8, 3)?,
+        'x' => read_byte(&mut after, 16, 2)?,
+        letter => find_control(*letter)?,
+    };
+    *rest = after;
+    Some(found)
 }

@@ -2,10 +2,9 @@
 
 use super::lines::{split_lines, strip_newline};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
-use super::regexes::{RegexSyntax, compile_regex};
+use super::regexes::{MatchBounds, Regex, RegexSyntax, SyntaxError, compile_bounded};
 use crate::pattern::Pattern;
 use crate::{CommandStatus, Follow, InterpretError, Invocation, decode};
-use fancy_regex::Regex;
 use imgbuild_base::Kind;
 
 const GRAMMAR: OptionGrammar = OptionGrammar {
@@ -14,8 +13,8 @@ const GRAMMAR: OptionGrammar = OptionGrammar {
         ("after-context", 'A', Takes::Value),
         ("basic-regexp", 'G', Takes::Nothing),
         ("before-context", 'B', Takes::Value),
-        ("binary-files", 'a', Takes::Value),
-        ("color", 'a', Takes::Maybe),
+        ("binary-files", '0', Takes::Value),
+        ("color", '1', Takes::Maybe),
         ("context", 'C', Takes::Value),
         ("count", 'c', Takes::Nothing),
         ("extended-regexp", 'E', Takes::Nothing),
@@ -47,10 +46,26 @@ const GRAMMAR: OptionGrammar = OptionGrammar {
 pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     // Only the search is implemented for -z, and only lists of files for -Z.
-    let is_partial =
-        options.has("z") && !options.has("qlLc") || options.has("Z") && !options.has("lL");
+    let is_partial = options.has("z") && !options.has("qlLc")
+        || options.has("Z") && !options.has("lL")
+        || options.has("o") && options.has("ABC");
     if is_partial {
-        return Err(call.unknown_argument("-z or -Z"));
+        return Err(call.unknown_argument("-z, -Z, or -o with context"));
+    }
+    let numbers = "ABCm".chars().flat_map(|letter| options.values(letter));
+    let colours = options
+        .values('1')
+        .filter(|it| !["never", "auto"].contains(it));
+    let kinds = options
+        .values('0')
+        .filter(|it| !["binary", "text", "without-match"].contains(it));
+    if let Some(value) = numbers
+        .filter(|it| it.parse::<usize>().is_err())
+        .chain(colours)
+        .chain(kinds)
+        .next()
+    {
+        return Err(call.unknown_argument(value));
     }
     let mut patterns: Vec<String> = Vec::new();
     for text in options.values('e') {
@@ -79,12 +94,14 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     }
     let regexes = match compile_all(&patterns, &options, call.name) {
         Ok(regexes) => regexes,
-        Err(error) if options.has("P") => return Err(call.unknown_argument(&error)),
-        Err(error) => {
-            call.complain(error)?;
-            return Ok(CommandStatus::USAGE);
-        }
+        Err(error) => return error.report(call, CommandStatus::USAGE),
     };
+    // grep reads nothing if no line can be selected.
+    let selects_nothing = patterns == [""] && options.has("v") && !options.has("xw")
+        || patterns.is_empty() && !options.has("v");
+    if (selects_nothing || options.value('m') == Some("0")) && options.last_of("lL") != Some('L') {
+        return Ok(CommandStatus::FAILURE);
+    }
     search_operands(call, &options, &regexes)
 }
 
@@ -92,7 +109,20 @@ fn compile_all(
     patterns: &[String],
     options: &ParsedOptions,
     name: &str,
-) -> Result<Vec<Regex>, String> {
+) -> Result<Vec<Regex>, SyntaxError> {
+    if ["E", "F", "G", "P"]
+        .iter()
+        .filter(|kind| options.has(kind))
+        .count()
+        > 1
+    {
+        return Err("conflicting matchers specified".into());
+    }
+    let bounds = match (options.has("x"), options.has("w")) {
+        (true, _) => MatchBounds::Line,
+        (_, true) => MatchBounds::Word,
+        _ => MatchBounds::Anywhere,
+    };
     let kind = options.last_of("EFG").unwrap_or(match name {
         "egrep" => 'E',
         "fgrep" => 'F',
@@ -105,13 +135,7 @@ fn compile_all(
     };
     let compile_one = |pattern: &String| {
         if options.has("P") {
-            let case = if options.has("iy") { "(?i)" } else { "" };
-            let text = match options.last_of("x").or(options.last_of("w")) {
-                Some('x') => format!("{case}^(?:{pattern})$"),
-                Some(_) => format!(r"{case}(?<!\w)(?:{pattern})(?!\w)"),
-                None => format!("{case}{pattern}"),
-            };
-            return Regex::new(&text).map_err(|_| pattern.clone());
+            return Regex::perl(pattern, options.has("iy"), bounds);
         }
         let mut text = pattern.clone();
         if kind == 'F' {
@@ -123,19 +147,7 @@ fn compile_all(
                 text
             });
         }
-        let group = |before: &str, text: &str, after: &str| match syntax {
-            RegexSyntax::Basic => format!("{before}\\({text}\\){after}"),
-            RegexSyntax::Extended => format!("{before}({text}){after}"),
-        };
-        if options.has("x") {
-            text = match syntax {
-                RegexSyntax::Basic => format!("^\\({text}\\)$"),
-                RegexSyntax::Extended => format!("^({text})$"),
-            };
-        } else if options.has("w") {
-            text = group("\\b", &text, "\\b");
-        }
-        compile_regex(&text, syntax, options.has("iy"))
+        compile_bounded(&text, syntax, options.has("iy"), bounds)
     };
     patterns.iter().map(compile_one).collect()
 }
@@ -155,20 +167,27 @@ fn search_operands(
         });
     }
     let mut files = Vec::new();
-    let mut failed = false;
+    let (mut failed, mut has_directory) = (false, false);
     for operand in operands {
         let path = call.process.absolute(&operand);
         if operand != "-" && call.world.files.is_directory(&path) {
             if recursive {
                 add_below(call, options, &operand, &mut files)?;
-            } else if !options.has("s") {
-                call.complain(format!("{operand}: Is a directory"))?;
+                has_directory = true;
+                continue;
             }
-            continue;
         }
         files.push(operand);
     }
-    let named = !options.has("h") && (options.has("H") || recursive || files.len() > 1);
+    if options.operands.is_empty() && recursive {
+        files
+            .iter_mut()
+            .for_each(|file| drop(file.drain(.."./".len())));
+    }
+    let is_several = has_directory || options.operands.len() > 1;
+    let named = options
+        .last_of("hH")
+        .map_or(is_several, |letter| letter == 'H');
     let mut any = false;
     let is_wanted = |file: &String| {
         (!options.has("+") || matches_glob(options, '+', file)) && !matches_glob(options, '-', file)
@@ -176,7 +195,9 @@ fn search_operands(
     for file in files.into_iter().filter(is_wanted) {
         call.step(1)?;
         match call.read(&file)? {
-            Ok(content) => any |= search_file(call, options, regexes, &file, &content, named)?,
+            Ok(content) => {
+                any |= search_file(call, options, regexes, (&file, &content), named, any)?
+            }
             Err(error) => {
                 failed = true;
                 if !options.has("s") {
@@ -221,6 +242,16 @@ fn add_below(
             Ok(Kind::Directory) if matches_glob(options, '/', &name) => {}
             Ok(Kind::Directory) => add_below(call, options, &below, to)?,
             Ok(Kind::File(_)) => to.push(below),
+            Ok(Kind::Symlink(_)) if options.has("R") => {
+                if call
+                    .world
+                    .files
+                    .is_directory(&call.process.absolute(&below))
+                {
+                    return Err(call.unknown_argument("-R with a link to a directory"));
+                }
+                to.push(below);
+            }
             _ => {}
         }
     }
@@ -232,9 +263,9 @@ fn search_file(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
     regexes: &[Regex],
-    file: &str,
-    content: &[u8],
+    (file, content): (&str, &[u8]),
     named: bool,
+    follows_match: bool,
 ) -> Result<bool, InterpretError> {
     let context = |letter: char| -> usize {
         let text = options.value(letter).or_else(|| options.value('C'));
@@ -250,11 +281,22 @@ fn search_file(
     } else {
         file
     };
-    let is_binary = content.contains(&0) && !options.has("a");
+    let is_text = options.has("az") || options.value('0') == Some("text");
+    let is_binary = content.contains(&0) && !is_text;
+    let skips_binary = options.has("I") || options.value('0') == Some("without-match");
+    let content = if is_binary && skips_binary {
+        &[]
+    } else {
+        content
+    };
     let silent = options.has("qlLc") || is_binary;
     let end = if options.has("z") { &b"\0"[..] } else { b"\n" };
-    let lines = content.split_inclusive(|byte| [*byte] == end);
-    let all: Vec<&[u8]> = lines.map(|it| it.strip_suffix(end).unwrap_or(it)).collect();
+    // In a binary file, NUL ends a line too.
+    let is_end = |byte: &u8| [*byte] == end || is_binary && *byte == 0;
+    let lines = content.split_inclusive(is_end);
+    let all: Vec<&[u8]> = lines
+        .map(|line| &line[..line.len() - usize::from(line.last().is_some_and(is_end))])
+        .collect();
     call.step(all.len() / 8)?;
     let format_line = |index: usize, line: &str, separator: char| {
         let name = named.then(|| format!("{shown_name}{separator}"));
@@ -268,9 +310,7 @@ fn search_file(
     let mut trailing = 0;
     for (number, line) in all.iter().enumerate() {
         let line = decode(line);
-        let hit = regexes
-            .iter()
-            .any(|regex| regex.is_match(&line).unwrap_or(false));
+        let hit = regexes.iter().any(|regex| regex.is_match(&line));
         let selected = hit != options.has("v");
         if selected && count < most {
             count += 1;
@@ -279,9 +319,16 @@ fn search_file(
             }
             if silent {
                 continue;
+            } else if !is_text && !options.has("o") && std::str::from_utf8(all[number]).is_err() {
+                return Err(call.unknown_argument("a line that is not UTF-8"));
             }
             let from = number.saturating_sub(before).max(shown_to);
-            if (after > 0 || before > 0) && shown_to > 0 && from > shown_to {
+            let is_apart = if shown_to == 0 {
+                follows_match
+            } else {
+                from > shown_to
+            };
+            if options.has("ABC") && is_apart {
                 text.push_str("--\n");
             }
             for (earlier, line) in all.iter().enumerate().take(number).skip(from) {
@@ -306,8 +353,10 @@ fn search_file(
         }
     }
     call.print(&text)?;
-    if options.has("lL") {
-        if (count > 0) == options.has("l") {
+    if options.has("q") {
+        return Ok(false);
+    } else if let Some(letter) = options.last_of("lL") {
+        if (count > 0) == (letter == 'l') {
             let end = if options.has("Z") { '\0' } else { '\n' };
             call.print(&format!("{shown_name}{end}"))?;
         }
@@ -318,10 +367,10 @@ fn search_file(
             String::new()
         };
         call.print(&format!("{prefix}{count}\n"))?;
-    } else if is_binary && count > 0 && !options.has("q") {
-        call.print(&format!("Binary file {shown_name} matches\n"))?;
+    } else if is_binary && count > 0 {
+        call.complain(format!("{shown_name}: binary file matches"))?;
     }
-    Ok((count > 0) != options.has("L"))
+    Ok(count > 0)
 }
 
 /// Returns all matches in a line, from left to right.
@@ -331,20 +380,20 @@ fn find_matches<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
     while at <= line.len() {
         let found = regexes
             .iter()
-            .filter_map(|regex| regex.find_from_pos(line, at).ok().flatten());
-        let found = found.min_by_key(|found| (found.start(), std::cmp::Reverse(found.end())));
+            .filter_map(|regex| Some(regex.find_at(line, at)?.range()));
+        let found = found.min_by_key(|found| (found.start, std::cmp::Reverse(found.end)));
         let Some(found) = found else {
             break;
         };
-        if !found.as_str().is_empty() {
-            pieces.push(found.as_str());
-            at = found.end();
+        if !found.is_empty() {
+            pieces.push(&line[found.clone()]);
+            at = found.end;
             continue;
         }
-        at = line[found.end()..]
+        at = line[found.end..]
             .chars()
             .next()
-            .map_or(line.len() + 1, |it| found.end() + it.len_utf8());
+            .map_or(line.len() + 1, |it| found.end + it.len_utf8());
     }
     pieces
 }

@@ -1,7 +1,7 @@
 //! cat(1), tac(1), tee(1), head(1), tail(1), wc(1), cut(1), uniq(1), paste(1).
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
-use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
+use crate::{CommandStatus, InterpretError, Invocation, Stream, decode};
 use bytes::Bytes;
 
 /// Calls `act` with the name and contents of each file, or of stdin if there are no operands.
@@ -75,8 +75,13 @@ pub(super) fn cat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
 
 /// Prints each file's lines in reverse order.
 pub(super) fn tac(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let operands = call.arguments.to_vec();
-    each_file(call, &operands, |call, _, content| {
+    const GRAMMAR: OptionGrammar = OptionGrammar {
+        short: "",
+        long: &[],
+        anywhere: true,
+    };
+    let options = ParsedOptions::read(call, &GRAMMAR)?;
+    each_file(call, &options.operands, |call, _, content| {
         let reversed: Vec<u8> = split_lines(&content).rev().flatten().copied().collect();
         call.write(&reversed)
     })
@@ -144,7 +149,7 @@ fn parse_portion(
 }
 
 const ENDS: OptionGrammar = OptionGrammar {
-    short: "c:n:qvz",
+    short: "c:n:qv",
     long: &[
         ("bytes", 'c', Takes::Value),
         ("lines", 'n', Takes::Value),
@@ -155,10 +160,11 @@ const ENDS: OptionGrammar = OptionGrammar {
 };
 
 /// Rewrites an obsolete first argument such as `-5` to `-n5`.
-fn rewrite_obsolete_count(arguments: &[String]) -> Vec<String> {
+fn rewrite_obsolete_count(arguments: &[String], sign: char) -> Vec<String> {
     let is_number = |text: &str| !text.is_empty() && text.chars().all(|it| it.is_ascii_digit());
     let change = |word: &String| match word.strip_prefix('-') {
         Some(number) if is_number(number) => format!("-n{number}"),
+        None if sign == '+' && word.strip_prefix('+').is_some_and(is_number) => format!("-n{word}"),
         _ => word.clone(),
     };
     let (first, rest) = match arguments.split_first() {
@@ -215,14 +221,24 @@ fn print_portions(
     sign: char,
     range: impl Fn(&[u8], &Portion) -> (usize, usize),
 ) -> Result<CommandStatus, InterpretError> {
-    let arguments = rewrite_obsolete_count(call.arguments);
+    let arguments = rewrite_obsolete_count(call.arguments, sign);
     let options = ParsedOptions::read_from(call, &arguments, &ENDS)?;
     let part = parse_portion(call, &options, sign)?;
-    let titled = (options.operands.len() > 1 && !options.has("q")) || options.has("v");
+    let is_several = options.operands.len() > 1;
+    if sign == '+' && (is_several || options.has("qv")) && arguments != call.arguments {
+        return Err(call.unknown_argument("a bare count with options or several files"));
+    } else if sign == '+' && part.count == 0 && !part.other_end {
+        // tail does not even open the files.
+        return Ok(CommandStatus::SUCCESS);
+    }
+    let titled = options
+        .last_of("qv")
+        .map_or(is_several, |letter| letter == 'v');
     let mut first = true;
     each_file(call, &options.operands, |call, name, content| {
         if titled {
             let blank = if first { "" } else { "\n" };
+            let name = if name == "-" { "standard input" } else { name };
             call.print(&format!("{blank}==> {name} <==\n"))?;
         }
         first = false;
@@ -252,19 +268,28 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         rows.push((count_content(&content, &options), name.to_owned()));
         Ok(())
     })?;
-    if rows.len() > 1 {
-        let mut totals = vec![0; rows[0].0.len()];
+    let columns = count_content(b"", &options).len();
+    let is_several = options.operands.len() > 1;
+    if is_several {
+        let mut totals = vec![0; columns];
         for (row, _) in &rows {
-            for (total, count) in totals.iter_mut().zip(row) {
-                *total += count;
+            for (column, (total, count)) in totals.iter_mut().zip(row).enumerate() {
+                let is_longest_line = options.has("L") && column + 1 == columns;
+                *total = if is_longest_line {
+                    *count.max(total)
+                } else {
+                    *total + count
+                };
             }
         }
         rows.push((totals, "total".to_owned()));
     }
     let from_input = options.operands.is_empty();
-    let width = match rows.as_slice() {
-        [(row, _)] if row.len() == 1 => 1,
-        _ if from_input => 7,
+    let reads_pipe = (from_input || options.operands.iter().any(|it| it == "-"))
+        && !call.process.streams.get(0).is_some_and(Stream::is_file);
+    let width = match columns {
+        1 if !is_several => 1,
+        _ if reads_pipe => 7,
         // Pad to the number of digits in the total size.
         _ => size.to_string().len(),
     };
@@ -299,7 +324,12 @@ fn count_content(content: &[u8], options: &ParsedOptions) -> Vec<usize> {
     if options.has("L") {
         row.push(
             text.lines()
-                .map(|line| line.chars().count())
+                .map(|line| {
+                    line.chars().fold(0, |width, char| match char {
+                        '\t' => width / 8 * 8 + 8,
+                        _ => width + usize::from(!char.is_control()),
+                    })
+                })
                 .max()
                 .unwrap_or(0),
         );
@@ -323,11 +353,25 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    let list = ['b', 'c', 'f']
-        .into_iter()
-        .find_map(|letter| options.value(letter));
-    let Some(ranges) = list.and_then(parse_ranges) else {
-        call.complain("you must specify a list of bytes, characters, or fields")?;
+    let lists: Vec<&str> = "bcf"
+        .chars()
+        .flat_map(|letter| options.values(letter))
+        .collect();
+    let by_field = options.has("f");
+    let delimiter = match options.value('d').unwrap_or("\t") {
+        "" => "\0",
+        text => text,
+    };
+    if delimiter == "\n" || options.has("o") && !by_field {
+        return Err(call.unknown_argument("this delimiter"));
+    }
+    let is_valid = lists.len() == 1 && delimiter.len() == 1 && (by_field || !options.has("ds"));
+    let Some(ranges) = lists
+        .first()
+        .filter(|_| is_valid)
+        .and_then(|list| parse_ranges(list))
+    else {
+        call.complain("invalid list or delimiter")?;
         return Ok(CommandStatus::FAILURE);
     };
     let wanted = |place: usize| {
@@ -336,18 +380,17 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
             .any(|(from, to)| (*from..=*to).contains(&place));
         inside != options.has("C")
     };
-    let by_field = options.has("f");
-    let delimiter = options.value('d').unwrap_or("\t").to_owned();
     let joint = match options.value('o') {
-        Some(joint) => joint.to_owned(),
-        None if by_field => delimiter.clone(),
-        None => String::new(),
+        Some("") => "\0",
+        Some(joint) => joint,
+        None if by_field => delimiter,
+        None => "",
     };
     each_file(call, &options.operands, |call, _, content| {
         let mut output = String::new();
         for line in split_lines(&content) {
             let line = decode(strip_newline(line)).into_owned();
-            if by_field && !line.contains(&delimiter) {
+            if by_field && !line.contains(delimiter) {
                 if !options.has("s") {
                     output.push_str(&line);
                     output.push('\n');
@@ -355,11 +398,11 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
                 continue;
             }
             let pieces: Vec<String> = if by_field {
-                line.split(&delimiter).map(str::to_owned).collect()
+                line.split(delimiter).map(str::to_owned).collect()
             } else {
-                encode(&line)
-                    .iter()
-                    .map(|byte| decode(&[*byte]).into_owned())
+                super::escapes::split_into_bytes(&line)
+                    .chars()
+                    .map(String::from)
                     .collect()
             };
             let kept: Vec<String> = pieces
@@ -368,7 +411,7 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
                 .filter(|(at, _)| wanted(at + 1))
                 .map(|(_, piece)| piece)
                 .collect();
-            output.push_str(&kept.join(&joint));
+            output.push_str(&kept.join(joint));
             output.push('\n');
         }
         call.print(&output)
@@ -392,7 +435,11 @@ fn parse_ranges(list: &str) -> Option<Vec<(usize, usize)>> {
             from.zip(to)
         }
     };
-    list.split([',', ' ']).map(range).collect()
+    let is_valid = |(from, to): &(usize, usize)| (1..=*to).contains(from);
+    let parts = list.split([',', ' ']);
+    parts
+        .map(|text| range(text).filter(|it| is_valid(it) && text != "-" && !text.contains('+')))
+        .collect()
 }
 
 /// Filters adjacent duplicate lines.
@@ -458,6 +505,15 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     let mut delimiters = String::new();
     let text = options.value('d').unwrap_or("\t");
     super::escapes::expand_escapes(text, super::escapes::EscapeSyntax::Format, &mut delimiters);
+    if !text.is_ascii()
+        || text
+            .replace("\\\\", "")
+            .split('\\')
+            .skip(1)
+            .any(|it| !it.starts_with(['n', 't', '0']))
+    {
+        return Err(call.unknown_argument(text));
+    }
     let delimiters: Vec<char> = delimiters.chars().collect();
     let mut columns: Vec<Vec<String>> = Vec::new();
     let status = each_file(call, &options.operands, |_, _, content| {
@@ -470,7 +526,19 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     })?;
     let rows: Vec<Vec<String>> = if options.has("s") {
         columns
+    } else if !status.success() {
+        return Ok(status);
     } else {
+        // Each `-` takes the next line of stdin in turn.
+        let dashes: Vec<usize> = (0..options.operands.len())
+            .filter(|at| options.operands[*at] == "-")
+            .collect();
+        let lines = dashes
+            .first()
+            .map(|first| std::mem::take(&mut columns[*first]));
+        for (line, column) in lines.into_iter().flatten().zip(dashes.iter().cycle()) {
+            columns[*column].push(line);
+        }
         let height = columns.iter().map(Vec::len).max().unwrap_or(0);
         let row = |at: usize| {
             columns
@@ -486,7 +554,8 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
             if let Some(before) = at.checked_sub(1)
                 && !delimiters.is_empty()
             {
-                line.push(delimiters[before % delimiters.len()]);
+                // `\0` stands for no delimiter.
+                line.extend(Some(delimiters[before % delimiters.len()]).filter(|it| *it != '\0'));
             }
             line.push_str(cell);
         }

@@ -23,6 +23,7 @@ mod listing;
 pub(crate) mod mode;
 mod numbers;
 mod options;
+mod orders;
 mod output;
 mod ownership;
 mod printf;
@@ -36,6 +37,7 @@ mod sort;
 mod system;
 pub(crate) mod test;
 mod tr;
+mod xargs;
 
 use crate::{CommandFn, Presence, Registry};
 
@@ -125,7 +127,7 @@ const COMMANDS: &[(&str, CommandFn)] = &[
     ("wc", lines::wc),
     ("which", running::which),
     ("whoami", system::whoami),
-    ("xargs", running::xargs),
+    ("xargs", xargs::xargs),
     ("yes", output::yes),
 ];
 

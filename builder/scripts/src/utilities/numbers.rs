@@ -1,6 +1,6 @@
 //! seq(1), expr(1).
 
-use super::regexes::{RegexSyntax, compile_regex};
+use super::regexes::{RegexSyntax, SyntaxError, compile_regex};
 use crate::{CommandStatus, InterpretError, Invocation};
 
 pub(super) fn seq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
@@ -32,7 +32,10 @@ pub(super) fn seq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         _ => return Err(call.unknown_argument(&call.arguments.join(" "))),
     };
     let width = if padded {
-        first.to_string().len().max(last.to_string().len())
+        let ends = [words.first(), words.last()].into_iter().flatten();
+        ends.map(|word| word.trim_start_matches('+').len())
+            .max()
+            .unwrap_or(0)
     } else {
         0
     };
@@ -66,22 +69,22 @@ pub(super) fn expr(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         words,
         at: 0,
         depth: 0,
+        is_skipping: false,
     };
     let value = expression
         .parse_level(0)
         .and_then(|value| match words.get(expression.at) {
             None => Ok(value),
-            Some(word) => Err(format!("syntax error: unexpected argument '{word}'")),
+            Some(word) => Err(SyntaxError::Invalid(format!(
+                "syntax error: unexpected argument '{word}'"
+            ))),
         });
     match value {
         Ok(value) => {
             call.print(&format!("{value}\n"))?;
             Ok(CommandStatus::of(is_true(&value)))
         }
-        Err(message) => {
-            call.complain(message)?;
-            Ok(CommandStatus::USAGE)
-        }
+        Err(error) => error.report(call, CommandStatus::USAGE),
     }
 }
 
@@ -89,10 +92,12 @@ struct ExprParser<'w> {
     words: &'w [String],
     at: usize,
     depth: u32,
+    /// Whether the left side of `|` or `&` has already decided the result.
+    is_skipping: bool,
 }
 
 fn is_true(value: &str) -> bool {
-    let digits = value.trim_start_matches('-');
+    let digits = value.strip_prefix('-').unwrap_or(value);
     !(value.is_empty() || (!digits.is_empty() && digits.chars().all(|char| char == '0')))
 }
 
@@ -107,7 +112,7 @@ const LEVELS: [&[&str]; 6] = [
 ];
 
 impl ExprParser<'_> {
-    fn parse_level(&mut self, level: usize) -> Result<String, String> {
+    fn parse_level(&mut self, level: usize) -> Result<String, SyntaxError> {
         let Some(operators) = LEVELS.get(level) else {
             return self.parse_primary();
         };
@@ -118,16 +123,21 @@ impl ExprParser<'_> {
             .filter(|it| operators.contains(&it.as_str()))
         {
             self.at += 1;
+            let was_skipping = self.is_skipping;
+            self.is_skipping |= operator == if is_true(&left) { "|" } else { "&" };
             let right = self.parse_level(level + 1)?;
-            left = apply_operator(&left, operator, &right)?;
+            self.is_skipping = was_skipping;
+            if !was_skipping {
+                left = apply_operator(&left, operator, &right)?;
+            }
         }
         Ok(left)
     }
 
-    fn parse_primary(&mut self) -> Result<String, String> {
+    fn parse_primary(&mut self) -> Result<String, SyntaxError> {
         self.depth += 1;
         if self.depth > 200 {
-            return Err("syntax error: nested too deeply".to_owned());
+            return Err("syntax error: nested too deeply".into());
         }
         let word = self
             .words
@@ -139,23 +149,21 @@ impl ExprParser<'_> {
                 let value = self.parse_level(0)?;
                 match self.words.get(self.at) {
                     Some(close) if close == ")" => self.at += 1,
-                    _ => return Err("syntax error: expecting ')'".to_owned()),
+                    _ => return Err("syntax error: expecting ')'".into()),
                 }
                 value
             }
-            "length" if self.at < self.words.len() => {
-                self.parse_primary()?.chars().count().to_string()
-            }
-            "match" if self.at + 1 < self.words.len() => {
+            "length" => self.parse_primary()?.chars().count().to_string(),
+            "match" => {
                 let (text, pattern) = (self.parse_primary()?, self.parse_primary()?);
                 match_anchored(&text, &pattern)?
             }
-            "index" if self.at + 1 < self.words.len() => {
+            "index" => {
                 let (text, chars) = (self.parse_primary()?, self.parse_primary()?);
                 let at = text.chars().position(|char| chars.contains(char));
                 at.map_or(0, |at| at + 1).to_string()
             }
-            "substr" if self.at + 2 < self.words.len() => {
+            "substr" => {
                 let text = self.parse_primary()?;
                 let (from, length) = (self.parse_primary()?, self.parse_primary()?);
                 match (from.parse::<usize>(), length.parse::<usize>()) {
@@ -165,10 +173,14 @@ impl ExprParser<'_> {
                     _ => String::new(),
                 }
             }
-            "+" if self.at < self.words.len() => {
+            "+" => {
                 self.at += 1;
-                self.words[self.at - 1].clone()
+                self.words
+                    .get(self.at - 1)
+                    .ok_or("syntax error: missing argument")?
+                    .clone()
             }
+            ")" => return Err("syntax error: unexpected ')'".into()),
             word => word.to_owned(),
         };
         self.depth -= 1;
@@ -176,8 +188,17 @@ impl ExprParser<'_> {
     }
 }
 
-fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, String> {
-    let numbers = (left.parse::<i64>(), right.parse::<i64>());
+fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, SyntaxError> {
+    let too_large = || SyntaxError::Unsupported("such a large number".to_owned());
+    let parse = |text: &str| {
+        let digits = text.strip_prefix('-').unwrap_or(text);
+        let is_integer = !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit());
+        is_integer.then(|| text.parse::<i128>().map_err(|_| too_large()))
+    };
+    let numbers = match (parse(left), parse(right)) {
+        (Some(left), Some(right)) if !"|&:".contains(operator) => Some((left?, right?)),
+        _ => None,
+    };
     Ok(match operator {
         "|" if is_true(left) => left.to_owned(),
         "|" if is_true(right) => right.to_owned(),
@@ -186,23 +207,23 @@ fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, Str
         "&" => "0".to_owned(),
         ":" => match_anchored(left, right)?,
         "+" | "-" | "*" | "/" | "%" => {
-            let (Ok(left), Ok(right)) = numbers else {
-                return Err("non-integer argument".to_owned());
+            let Some((left, right)) = numbers else {
+                return Err("non-integer argument".into());
             };
             let value = match operator {
                 "+" => left.checked_add(right),
                 "-" => left.checked_sub(right),
                 "*" => left.checked_mul(right),
-                _ if right == 0 => return Err("division by zero".to_owned()),
+                _ if right == 0 => return Err("division by zero".into()),
                 "/" => left.checked_div(right),
                 _ => left.checked_rem(right),
             };
-            value.ok_or("Numerical result out of range")?.to_string()
+            value.ok_or_else(too_large)?.to_string()
         }
         _ => {
             let order = match numbers {
-                (Ok(left), Ok(right)) => left.cmp(&right),
-                _ => left.cmp(right),
+                Some((left, right)) => left.cmp(&right),
+                None => left.cmp(right),
             };
             let holds = match operator {
                 "<" => order.is_lt(),
@@ -219,23 +240,14 @@ fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, Str
 
 /// Performs an anchored match. Returns the first capture group, or the match length if the pattern
 /// has no group.
-fn match_anchored(text: &str, pattern: &str) -> Result<String, String> {
-    let regex = compile_regex(
-        &format!("^{}", pattern.trim_start_matches('^')),
-        RegexSyntax::Basic,
-        false,
-    )?;
-    let captures = regex.captures(text).ok().flatten();
-    let has_group = pattern.contains("\\(");
-    Ok(match captures {
-        Some(captures) if has_group => captures
-            .get(1)
-            .map_or_else(String::new, |group| group.as_str().to_owned()),
-        Some(captures) => captures
-            .get(0)
-            .map_or(0, |all| all.as_str().chars().count())
-            .to_string(),
-        None if has_group => String::new(),
-        None => "0".to_owned(),
+fn match_anchored(text: &str, pattern: &str) -> Result<String, SyntaxError> {
+    let regex = compile_regex(pattern, RegexSyntax::Basic, false)?;
+    let found = regex
+        .find_at(text, 0)
+        .filter(|found| found.range().start == 0);
+    let group = |index| found.as_ref().map_or("", |found| found.group(index, text));
+    Ok(match regex.group_count() {
+        0 => group(0).chars().count().to_string(),
+        _ => group(1).to_owned(),
     })
 }

@@ -44,7 +44,12 @@ pub(super) fn printf(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
         [first, rest @ ..] if first == "--" => rest,
         all => all,
     };
-    let Some((format, arguments)) = arguments.split_first() else {
+    let is_option = |word: &String| word.len() > 1 && word.starts_with('-') && word != "--";
+    if let Some(option) = call.arguments.first().filter(|word| *word == "-v") {
+        return Err(call.unknown_argument(option));
+    }
+    let has_option = call.arguments.first().is_some_and(is_option);
+    let Some((format, arguments)) = arguments.split_first().filter(|_| !has_option) else {
         call.complain("usage: printf format [arg ...]")?;
         return Ok(CommandStatus::USAGE);
     };
@@ -62,6 +67,9 @@ pub(super) fn printf(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     }
     for message in printer.complaints() {
         call.complain(message)?;
+    }
+    if printer.has_invalid_format {
+        return Ok(CommandStatus::USAGE);
     }
     Ok(CommandStatus::of(printer.complaints().is_empty()))
 }

@@ -1,6 +1,6 @@
 //! printf(1) formatting, following dash's builtin.
 
-use super::escapes::{EscapeSyntax, expand_escapes};
+use super::escapes::{EscapeSyntax, byte_to_char, expand_escapes};
 use crate::{decode, encode};
 
 /// Applies a format string repeatedly until the arguments are exhausted.
@@ -9,6 +9,7 @@ pub(super) struct FormatPrinter<'a> {
     used: usize,
     text: String,
     complaints: Vec<String>,
+    pub(super) has_invalid_format: bool,
 }
 
 /// The flags, width and precision of a conversion specifier.
@@ -33,6 +34,7 @@ impl<'a> FormatPrinter<'a> {
             used: 0,
             text: String::new(),
             complaints: Vec::new(),
+            has_invalid_format: false,
         }
     }
 
@@ -101,7 +103,7 @@ impl<'a> FormatPrinter<'a> {
         let letter = rest.chars().next();
         let after = letter.map_or(rest, |letter| &rest[letter.len_utf8()..]);
         match letter {
-            Some('%') => self.text.push('%'),
+            Some('%') if rest.len() == format.len() => self.text.push('%'),
             Some('s') => {
                 let text = self.next_argument().unwrap_or_default();
                 self.push_string(text, &flags);
@@ -117,19 +119,28 @@ impl<'a> FormatPrinter<'a> {
             }
             Some('c') => {
                 let text = self.next_argument().unwrap_or_default();
-                let end = text.chars().next().map_or(0, char::len_utf8);
-                self.push_string(&text[..end], &flags);
+                let byte = encode(text).first().copied().unwrap_or(0);
+                self.push_padded(&byte_to_char(byte.into()).to_string(), &flags);
             }
             Some('q') => {
                 let text = self.next_argument().unwrap_or_default();
-                let quoted = format!("'{}'", text.replace('\'', "'\\''"));
+                // Only bash has this.
+                let is_plain = |it: char| it.is_alphanumeric() || "%+-./:=@_".contains(it);
+                let quoted = if text.is_empty() || text.contains(char::is_control) {
+                    format!("'{}'", text.replace('\'', "'\\''"))
+                } else {
+                    text.chars()
+                        .flat_map(|it| (!is_plain(it)).then_some('\\').into_iter().chain([it]))
+                        .collect()
+                };
                 self.push_string(&quoted, &flags);
             }
             Some(letter @ ('d' | 'i' | 'u' | 'o' | 'x' | 'X')) => self.push_integer(letter, &flags),
-            Some('f' | 'F' | 'e' | 'E' | 'g' | 'G') => self.push_float(&flags),
+            Some(letter @ ('f' | 'F' | 'e' | 'E' | 'g' | 'G')) => self.push_float(letter, &flags),
             _ => {
                 self.complaints
                     .push(format!("%{format}: invalid directive"));
+                self.has_invalid_format = true;
                 return None;
             }
         }
@@ -179,7 +190,9 @@ impl<'a> FormatPrinter<'a> {
             'u' => value.cast_unsigned().to_string(),
             _ => value.unsigned_abs().to_string(),
         };
-        if let Some(precision) = flags.precision {
+        if value == 0 && flags.precision == Some(0) {
+            digits.clear();
+        } else if let Some(precision) = flags.precision {
             let zeros = precision.saturating_sub(digits.len());
             digits.insert_str(0, &"0".repeat(zeros));
         }
@@ -190,7 +203,7 @@ impl<'a> FormatPrinter<'a> {
             _ => match (letter, flags.alternative) {
                 ('x', true) if value != 0 => "0x",
                 ('X', true) if value != 0 => "0X",
-                ('o', true) => "0",
+                ('o', true) if !digits.starts_with('0') => "0",
                 _ => "",
             },
         };
@@ -201,19 +214,44 @@ impl<'a> FormatPrinter<'a> {
         self.push_padded(&format!("{sign}{digits}"), flags);
     }
 
-    fn push_float(&mut self, flags: &ConversionFlags) {
+    fn push_float(&mut self, letter: char, flags: &ConversionFlags) {
         let argument = self.next_argument().unwrap_or_default();
-        let value: f64 = match argument.trim().parse() {
-            Ok(value) => value,
-            Err(_) if argument.is_empty() => 0.0,
-            Err(_) => {
-                self.complaints
-                    .push(format!("{argument}: expected numeric value"));
-                0.0
-            }
-        };
+        let value = argument
+            .trim_start()
+            .parse()
+            .unwrap_or_else(|_| self.parse_integer(argument) as f64);
         let precision = flags.precision.unwrap_or(6);
-        self.push_padded(&format!("{value:.precision$}"), flags);
+        let mut digits = match letter.to_ascii_lowercase() {
+            'e' => format_exponent(value.abs(), precision),
+            'g' => format_general(value.abs(), precision, flags.alternative),
+            _ => format!("{:.precision$}", value.abs()),
+        };
+        if flags.alternative && !digits.contains('.') {
+            digits.insert(digits.find('e').unwrap_or(digits.len()), '.');
+        }
+        let sign = match (value.is_sign_negative(), flags.plus, flags.space) {
+            (true, ..) => "-",
+            (_, true, _) => "+",
+            (.., true) => " ",
+            _ => "",
+        };
+        let width = if flags.zero && !flags.left {
+            flags.width.saturating_sub(sign.len())
+        } else {
+            0
+        };
+        let text = format!(
+            "{sign}{}{digits}",
+            "0".repeat(width.saturating_sub(digits.len()))
+        );
+        self.push_padded(
+            &if letter.is_uppercase() {
+                text.to_uppercase()
+            } else {
+                text
+            },
+            flags,
+        );
     }
 
     /// Parses a C integer literal, or `'x` as the character code of `x`.
@@ -251,4 +289,38 @@ impl<'a> FormatPrinter<'a> {
         let value = i64::from_str_radix(&digits[..end], radix).unwrap_or(i64::MAX);
         if negative { -value } else { value }
     }
+}
+
+/// Formats a number like C's `%.Ne`.
+fn format_exponent(number: f64, precision: usize) -> String {
+    let text = format!("{number:.precision$e}");
+    match text
+        .split_once('e')
+        .and_then(|(digits, power)| Some((digits, power.parse::<i32>().ok()?)))
+    {
+        Some((digits, power)) => format!("{digits}e{power:+03}"),
+        None => text.to_lowercase(),
+    }
+}
+
+/// Formats a number like C's `%.Ng`.
+pub(super) fn format_general(number: f64, precision: usize, keeps_zeros: bool) -> String {
+    let decimals = precision.max(1) - 1;
+    let scientific = format_exponent(number, decimals);
+    let (digits, suffix) = scientific.split_at(scientific.find('e').unwrap_or(scientific.len()));
+    let power = suffix
+        .trim_start_matches('e')
+        .parse::<isize>()
+        .ok()
+        .filter(|power| *power >= -4);
+    let (digits, suffix) = match power.and_then(|power| decimals.checked_add_signed(-power)) {
+        Some(decimals) => (format!("{number:.decimals$}"), ""),
+        None => (digits.to_owned(), suffix),
+    };
+    let digits = if keeps_zeros || !digits.contains('.') {
+        &digits
+    } else {
+        digits.trim_end_matches('0').trim_end_matches('.')
+    };
+    format!("{digits}{suffix}")
 }

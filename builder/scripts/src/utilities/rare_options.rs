@@ -11,7 +11,7 @@ cp install mv = --context=_::
 date = --rfc-3339=3:
 diff = -i=i --ignore-case=i --ignore-all-space=w --ignore-blank-lines=B --ignore-space-change=b
 egrep fgrep grep = -Z=Z --null=Z --include=+: --exclude=-: --exclude-dir=/: --perl-regexp=P
-egrep fgrep grep = --dereference-recursive=R --colour=_:: --line-buffered=_ --binary=_
+egrep fgrep grep = --dereference-recursive=R --colour=1:: --line-buffered=_ --binary=_
 gunzip gzip = --suffix=S: --to-stdout=c --verbose=v
 head tail = --silent=q
 ln = --logical=L --physical=P
@@ -23,7 +23,7 @@ sed = --follow-symlinks=F --line-length=l: --sandbox=_ --zero-terminated=z
 sort = -h=h --human-numeric-sort=h --buffer-size=_: --parallel=_: --temporary-directory=_:
 tee = --ignore-interrupts=_ --output-error=_::
 uname = --processor=p
-xargs = --arg-file=a: --exit=x --max-chars=s:";
+xargs = --arg-file=a: --exit=x";
 
 /// Returns the letter and the number of colons for an option with its dashes, which cannot be abbreviated.
 pub(super) fn find_option(call: &Invocation<'_>, option: &str) -> Option<(char, usize)> {

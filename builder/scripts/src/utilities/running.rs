@@ -1,9 +1,9 @@
-//! Commands that run or locate other commands: env(1), xargs(1), nice(1), nohup(1), timeout(1),
+//! Commands that run or locate other commands: env(1), nice(1), nohup(1), timeout(1),
 //! run-parts(8) and which(1).
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use super::regexes::{RegexSyntax, compile_regex};
-use crate::{CommandStatus, Follow, InterpretError, Invocation, Stream, decode};
+use crate::{CommandStatus, Follow, InterpretError, Invocation};
 use imgbuild_base::Kind;
 
 /// Runs a command in a modified environment, or prints the environment.
@@ -112,150 +112,6 @@ pub(super) fn timeout(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     launch_after(call, "ks", 1)
 }
 
-/// Runs a command with arguments read from stdin.
-pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    const GRAMMAR: OptionGrammar = OptionGrammar {
-        short: "0a:d:E:I:i::L:l::n:P:prs:tx",
-        long: &[
-            ("delimiter", 'd', Takes::Value),
-            ("max-args", 'n', Takes::Value),
-            ("max-lines", 'L', Takes::Value),
-            ("max-procs", 'P', Takes::Value),
-            ("no-run-if-empty", 'r', Takes::Nothing),
-            ("null", '0', Takes::Nothing),
-            ("replace", 'I', Takes::Maybe),
-            ("verbose", 't', Takes::Nothing),
-        ],
-        anywhere: false,
-    };
-    let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("Ep") {
-        return Err(call.unknown_argument("-E or -p"));
-    }
-    let Ok(input) = call.read(options.value('a').unwrap_or("-"))? else {
-        call.complain("cannot open the input file")?;
-        return Ok(CommandStatus::FAILURE);
-    };
-    let text = decode(&input).into_owned();
-    let marker = options
-        .has("Ii")
-        .then(|| options.value('I').unwrap_or("{}").to_owned());
-    let separator = match options.value('d') {
-        Some("\\n") => Some('\n'),
-        Some("\\0") => Some('\0'),
-        Some(text) => text.chars().next(),
-        None if options.has("0") => Some('\0'),
-        None => None,
-    };
-    let items: Vec<String> = match separator {
-        Some(separator) => {
-            let text = text.strip_suffix(separator).unwrap_or(&text);
-            if text.is_empty() {
-                Vec::new()
-            } else {
-                text.split(separator).map(str::to_owned).collect()
-            }
-        }
-        None if marker.is_some() || options.has("Ll") => text
-            .lines()
-            .map(|line| line.trim_start().to_owned())
-            .filter(|line| !line.is_empty())
-            .collect(),
-        None => match split_words(&text) {
-            Some(words) => words,
-            None => {
-                call.complain("unmatched quote")?;
-                return Ok(CommandStatus::FAILURE);
-            }
-        },
-    };
-    let command = if options.operands.is_empty() {
-        vec!["echo".to_owned()]
-    } else {
-        options.operands.clone()
-    };
-    let by_line = options
-        .value('L')
-        .and_then(|text| text.parse::<usize>().ok());
-    let most = options
-        .value('n')
-        .and_then(|text| text.parse::<usize>().ok());
-    let calls: Vec<Vec<String>> = if let Some(marker) = marker {
-        let one = |item: &String| {
-            command
-                .iter()
-                .map(|word| word.replace(&marker, item))
-                .collect()
-        };
-        items.iter().map(one).collect()
-    } else if items.is_empty() {
-        let run = !options.has("r");
-        run.then(|| command.clone()).into_iter().collect()
-    } else {
-        let size = most.or(by_line).unwrap_or(items.len()).max(1);
-        let one = |chunk: &[String]| {
-            let mut words = command.clone();
-            for item in chunk {
-                match by_line {
-                    Some(_) => words.extend(item.split_whitespace().map(str::to_owned)),
-                    None => words.push(item.clone()),
-                }
-            }
-            words
-        };
-        items.chunks(size).map(one).collect()
-    };
-    // The commands must not inherit xargs's stdin.
-    let outer = call.process.streams.set(0, Stream::null());
-    let mut status = CommandStatus::SUCCESS;
-    for words in calls {
-        call.step(1)?;
-        match call.launch(&words) {
-            Ok(CommandStatus(0)) => {}
-            Ok(CommandStatus(code @ (126 | 127))) => {
-                status = CommandStatus(code);
-                break;
-            }
-            Ok(CommandStatus(255)) => {
-                status = CommandStatus(124);
-                break;
-            }
-            Ok(_) => status = CommandStatus(123),
-            Err(stop) => return Err(stop),
-        }
-    }
-    if let Some(outer) = outer {
-        call.process.streams.set(0, outer);
-    }
-    Ok(status)
-}
-
-/// Splits input into words using xargs's quoting and backslash rules.
-fn split_words(text: &str) -> Option<Vec<String>> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut chars = text.chars();
-    while let Some(char) = chars.next() {
-        match char {
-            ' ' | '\t' | '\n' => words.extend(word.take()),
-            '\'' | '"' => {
-                let word = word.get_or_insert_default();
-                loop {
-                    match chars.next()? {
-                        close if close == char => break,
-                        '\n' => return None,
-                        inner => word.push(inner),
-                    }
-                }
-            }
-            '\\' => word.get_or_insert_default().push(chars.next()?),
-            char => word.get_or_insert_default().push(char),
-        }
-    }
-    words.extend(word);
-    Some(words)
-}
-
 /// Runs the programs in a directory, sorted by name.
 pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
@@ -292,9 +148,9 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         .map(|it| compile_regex(it, RegexSyntax::Extended, false));
     let regex = regex
         .transpose()
-        .map_err(|why| call.unknown_argument(&why))?;
+        .map_err(|why| call.unknown_argument(&why.to_string()))?;
     names.retain(|name| match &regex {
-        Some(regex) => regex.is_match(name).unwrap_or(false),
+        Some(regex) => regex.is_match(name),
         None => name.chars().all(plain),
     });
     if options.has("r") {

@@ -1,7 +1,9 @@
 //! sort(1), comm(1), tsort(1).
 
+use super::escapes::split_into_bytes;
 use super::lines::{each_file, split_lines, strip_newline};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
+use super::orders::{compare_numbers, compare_versions};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::cmp::Ordering;
 
@@ -21,6 +23,8 @@ struct SortKey {
     from: (usize, usize),
     to: Option<(usize, usize)>,
     order: Option<SortOrder>,
+    /// Whether the start and the end have `b`.
+    skips_blanks: [bool; 2],
 }
 
 /// Sorts lines, bytewise by default.
@@ -59,7 +63,29 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             None => return Err(call.unknown_argument(text)),
         }
     }
-    let separator = options.value('t').and_then(|text| text.chars().next());
+    let separator = match options.value('t') {
+        None => None,
+        Some("\\0") => Some('\0'),
+        Some(text) if text.len() == 1 => text.chars().next(),
+        Some(text) => return Err(call.unknown_argument(text)),
+    };
+    let is_mixed = |order: SortOrder| {
+        [order.numeric, order.human, order.version]
+            .iter()
+            .filter(|it| **it)
+            .count()
+            > 1
+    };
+    if keys
+        .iter()
+        .filter_map(|key| key.order)
+        .chain([global])
+        .any(is_mixed)
+    {
+        return Err(call.unknown_argument("several orders"));
+    }
+    // Without keys, the whole line is one.
+    keys.extend(parse_key("1").filter(|_| keys.is_empty()));
     let end = if options.has("z") { b'\0' } else { b'\n' };
     let mut all: Vec<String> = Vec::new();
     let status = each_file(call, &options.operands, |call, _, content| {
@@ -67,24 +93,19 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             .split_inclusive(|byte| *byte == end)
             .map(|line| line.strip_suffix(&[end]).unwrap_or(line));
         let before = all.len();
-        all.extend(pieces.map(|line| decode(line).into_owned()));
+        all.extend(pieces.map(|line| split_into_bytes(&decode(line))));
         call.step((all.len() - before) / 8)
     })?;
     if !status.success() {
         return Ok(CommandStatus::USAGE);
     }
     let by_key = |one: &String, two: &String| {
-        if keys.is_empty() {
-            return compare_keys(one, two, global);
-        }
         keys.iter()
             .map(|key| {
                 let order = key.order.unwrap_or(global);
-                compare_keys(
-                    key.select(one, separator),
-                    key.select(two, separator),
-                    order,
-                )
+                let blanks = key.order.map_or([global.blanks; 2], |_| key.skips_blanks);
+                let [one, two] = [one, two].map(|line| key.select(line, separator, blanks));
+                compare_keys(one, two, order)
             })
             .fold(Ordering::Equal, Ordering::then)
     };
@@ -106,6 +127,12 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             Ordering::Greater => false,
         });
         return Ok(CommandStatus::of(sorted));
+    }
+    if options.has("m")
+        && !all.is_sorted_by(|a, b| full(a, b).is_le())
+        && options.operands.len() < 2
+    {
+        return Err(call.unknown_argument("-m with unsorted input"));
     }
     all.sort_by(full);
     if options.has("u") {
@@ -147,7 +174,8 @@ fn parse_key(text: &str) -> Option<SortKey> {
                 'n' => order.numeric = true,
                 'V' => order.version = true,
                 'f' => order.fold = true,
-                'b' => order.blanks = true,
+                'h' => order.human = true,
+                'b' => {}
                 'r' => order.reverse = true,
                 _ => return None,
             }
@@ -162,34 +190,45 @@ fn parse_key(text: &str) -> Option<SortKey> {
         None => (position(text)?, None),
     };
     let from = (from.0, from.1.max(1));
-    Some(SortKey {
+    let (start, end) = text.split_once(',').unwrap_or((text, ""));
+    (from.0 > 0 && to.is_none_or(|to| to.0 > 0)).then_some(SortKey {
         from,
         to,
+        skips_blanks: [start.contains('b'), end.contains('b')],
         order: ordered.then_some(order),
     })
 }
 
 impl SortKey {
     /// Returns the part of `line` that this key selects.
-    fn select<'l>(&self, line: &'l str, separator: Option<char>) -> &'l str {
+    fn select<'l>(
+        &self,
+        line: &'l str,
+        separator: Option<char>,
+        skips_blanks: [bool; 2],
+    ) -> &'l str {
         let fields = field_ranges(line, separator);
-        let place = |field: usize, char: usize| -> usize {
-            match fields.get(field.saturating_sub(1)) {
-                None => line.len(),
-                Some((start, end)) if char == 0 => (*end).max(*start),
-                Some((start, end)) => line[*start..*end]
-                    .char_indices()
-                    .map(|(at, _)| at)
-                    .chain([end - start])
-                    .nth(char - 1)
-                    .map_or(*end, |at| start + at),
-            }
+        let field = |number: usize| {
+            fields
+                .get(number - 1)
+                .copied()
+                .unwrap_or((line.len(), line.len()))
         };
-        let start = place(self.from.0, self.from.1);
+        // An offset may reach beyond its field.
+        let advance = |number: usize, count: usize, skips_blanks: bool| {
+            let mut rest = &line[field(number).0..];
+            if skips_blanks {
+                rest = rest.trim_start_matches([' ', '\t']);
+            }
+            rest.char_indices()
+                .nth(count)
+                .map_or(line.len(), |(at, _)| line.len() - rest.len() + at)
+        };
+        let start = advance(self.from.0, self.from.1 - 1, skips_blanks[0]);
         let end = match self.to {
             None => line.len(),
-            Some((field, 0)) => place(field, 0),
-            Some((field, char)) => place(field, char + 1),
+            Some((number, 0)) => field(number).1,
+            Some((number, count)) => advance(number, count, skips_blanks[1]),
         };
         &line[start..end.max(start)]
     }
@@ -222,76 +261,25 @@ fn field_ranges(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
 }
 
 fn compare_keys(one: &str, two: &str, order: SortOrder) -> Ordering {
-    let (one, two) = if order.blanks {
-        (
-            one.trim_start_matches([' ', '\t']),
-            two.trim_start_matches([' ', '\t']),
-        )
-    } else {
-        (one, two)
-    };
+    let [one, two] = [one, two].map(|text| {
+        if order.fold {
+            text.to_ascii_uppercase()
+        } else {
+            text.to_owned()
+        }
+    });
     let result = if order.numeric || order.human {
-        let unit = |text: &str| {
-            let rest = text
-                .trim_start()
-                .trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
-            let letter = rest.chars().next().filter(|_| order.human)?;
-            "KMGTPE".find(letter.to_ascii_uppercase())
-        };
-        let by_number = parse_leading_number(one).total_cmp(&parse_leading_number(two));
-        unit(one).cmp(&unit(two)).then(by_number)
+        compare_numbers(&one, &two, order.human)
     } else if order.version {
-        compare_versions(one, two)
-    } else if order.fold {
-        encode(&one.to_uppercase()).cmp(&encode(&two.to_uppercase()))
+        compare_versions(&one, &two)
     } else {
-        encode(one).cmp(&encode(two))
+        one.cmp(&two)
     };
     if order.reverse {
         result.reverse()
     } else {
         result
     }
-}
-
-fn parse_leading_number(text: &str) -> f64 {
-    let text = text.trim_start();
-    let end = text
-        .char_indices()
-        .find(|(at, char)| !(char.is_ascii_digit() || *char == '.' || (*at == 0 && *char == '-')))
-        .map_or(text.len(), |(at, _)| at);
-    text[..end].parse().unwrap_or(0.0)
-}
-
-/// Compares runs of digits numerically and everything else bytewise.
-fn compare_versions(one: &str, two: &str) -> Ordering {
-    let (mut one, mut two) = (one, two);
-    while !one.is_empty() && !two.is_empty() {
-        let digits = |text: &str| {
-            text.find(|it: char| !it.is_ascii_digit())
-                .unwrap_or(text.len())
-        };
-        let (a, b) = (digits(one), digits(two));
-        if a > 0 && b > 0 {
-            let (left, right) = (
-                one[..a].trim_start_matches('0'),
-                two[..b].trim_start_matches('0'),
-            );
-            let order = left.len().cmp(&right.len()).then(left.cmp(right));
-            if order != Ordering::Equal {
-                return order;
-            }
-            (one, two) = (&one[a..], &two[b..]);
-            continue;
-        }
-        let (left, right) = (one.chars().next(), two.chars().next());
-        if left != right {
-            return left.cmp(&right);
-        }
-        let length = left.map_or(1, char::len_utf8);
-        (one, two) = (&one[length..], &two[length..]);
-    }
-    one.len().cmp(&two.len())
 }
 
 /// Compares two sorted files, printing the lines unique to each and the lines common to both.

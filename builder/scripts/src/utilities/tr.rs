@@ -1,7 +1,8 @@
-//! tr(1).
+//! tr(1), which works on bytes.
 
+use super::escapes::{find_control, read_byte, split_into_bytes};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
-use crate::{CommandStatus, InterpretError, Invocation, decode};
+use crate::{CommandStatus, InterpretError, Invocation, encode};
 
 /// Translates, deletes or squeezes characters.
 pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
@@ -16,130 +17,130 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: false,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    let mut sets = options.operands.iter().map(|text| expand_set(text));
-    let (first, second) = (sets.next().flatten(), sets.next().flatten());
-    let Some(first) = first else {
-        call.complain("missing or unknown operand")?;
-        return Ok(CommandStatus::FAILURE);
+    let (deletes, squeezes) = (options.has("d"), options.has("s"));
+    let is_complete = match options.operands.len() {
+        1 => deletes != squeezes,
+        2 => !deletes || squeezes,
+        _ => false,
     };
-    let complement = options.has("cC");
-    let inside = |char: char| first.contains(&char) != complement;
-    let delete = options.has("d");
-    let mut second = second;
-    if let Some(set) = &mut second
-        && let Some(last) = set.last().copied()
-        && !options.has("t")
+    let Some((first, second)) = is_complete.then(|| expand_sets(&options)).flatten() else {
+        return Err(call.unknown_argument(&options.operands.join(" ")));
+    };
+    let mut table: Vec<u8> = (0..=u8::MAX).collect();
+    for (from, to) in first
+        .iter()
+        .zip(second.iter().flatten())
+        .filter(|_| !deletes)
     {
-        while set.len() < first.len() {
-            set.push(last);
-        }
+        table[usize::from(*from)] = *to;
     }
-    let squeezed = |char: char| match &second {
-        Some(second) => second.contains(&char),
-        None => inside(char),
-    };
     let input = call.input()?;
-    let mut output = String::with_capacity(input.len());
-    let mut before = None;
-    for char in decode(&input).chars() {
-        let mut result = char;
-        if inside(char) {
-            if delete {
-                continue;
-            }
-            if let Some(second) = &second {
-                let place = if complement {
-                    second.len().checked_sub(1)
-                } else {
-                    // If a character appears more than once, its last mapping wins.
-                    first.iter().rposition(|own| *own == char)
-                };
-                if let Some(new) = place.and_then(|place| second.get(place)) {
-                    result = *new;
-                }
-            }
-        }
-        if options.has("s") && before == Some(result) && squeezed(result) {
-            continue;
-        }
-        before = Some(result);
-        output.push(result);
+    let kept = input
+        .iter()
+        .filter(|byte| !deletes || !first.contains(byte));
+    let mut output: Vec<u8> = kept.map(|byte| table[usize::from(*byte)]).collect();
+    if squeezes {
+        output.dedup_by(|a, b| a == b && second.as_ref().unwrap_or(&first).contains(a));
     }
-    call.print(&output)?;
+    call.write(&output)?;
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Expands a set into its characters, handling escapes, ranges, classes and `[x*n]`.
-fn expand_set(text: &str) -> Option<Vec<char>> {
-    let mut plain = String::new();
-    // An escaped minus or bracket must not be read as an operator.
-    let mut chars = text.chars().peekable();
-    let mut marks = Vec::new();
-    while let Some(char) = chars.next() {
-        let mut piece = String::new();
-        let escaped = char == '\\' && chars.peek().is_some();
-        if escaped {
-            let mut source = String::from('\\');
-            let next = chars.next()?;
-            source.push(next);
-            while next.is_digit(8)
-                && source.len() < 4
-                && let Some(digit) = chars.next_if(|char| char.is_digit(8))
-            {
-                source.push(digit);
-            }
-            super::escapes::expand_escapes(
-                &source,
-                super::escapes::EscapeSyntax::Format,
-                &mut piece,
-            );
-            if piece.starts_with('\\') && piece.len() > 1 {
-                piece.remove(0);
-            }
-        } else {
-            piece.push(char);
+/// Returns both sets as bytes. The second is at least as long as the first, except with `-t`.
+fn expand_sets(options: &ParsedOptions) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
+    let mut first = expand_set(&options.operands[0], None)?;
+    if options.has("cC") {
+        first = (0..=u8::MAX).filter(|byte| !first.contains(byte)).collect();
+    }
+    let Some(text) = options.operands.get(1) else {
+        return Some((first, None));
+    };
+    if text.matches("*]").count() > usize::from(!options.has("d")) {
+        return None;
+    }
+    let gap = first.len().saturating_sub(expand_set(text, Some(0))?.len());
+    let mut second = expand_set(text, Some(gap))?;
+    if !options.has("d") {
+        // A translation has classes only to change the case.
+        let without_cases = |text: &str| text.replace("[:lower:]", "[:upper:]");
+        let has_class = text.contains("[:") || text.contains("[=");
+        if has_class
+            && (without_cases(text) != without_cases(&options.operands[0])
+                || !without_cases(text).contains("[:upper:]")
+                || options.has("cC"))
+        {
+            return None;
         }
-        for char in piece.chars() {
-            plain.push(char);
-            marks.push(escaped);
+        let is_many_to_one = second.iter().all(|it| *it == second[0]) && !options.has("t");
+        if options.has("cC") && options.operands[0].contains("[:") && !is_many_to_one {
+            return None;
+        }
+        if !options.has("t") && second.len() < first.len() {
+            second.resize(first.len(), *second.last()?);
         }
     }
-    let chars: Vec<char> = plain.chars().collect();
-    let is = |at: usize, char: char| chars.get(at) == Some(&char) && !marks[at];
-    let mut result = Vec::new();
-    let mut at = 0;
-    while at < chars.len() {
-        if is(at, '[') && is(at + 1, ':') {
-            let end = (at + 2..chars.len()).find(|end| is(*end, ':') && is(end + 1, ']'))?;
-            let name: String = chars[at + 2..end].iter().collect();
-            result.extend(expand_class(&name)?);
-            at = end + 2;
-        } else if is(at, '[') && is(at + 2, '*') && chars[at..].contains(&']') {
-            let end = (at + 3..chars.len()).find(|end| is(*end, ']'))?;
-            let count: String = chars[at + 3..end].iter().collect();
-            let count = if count.is_empty() {
-                1
-            } else {
-                count.parse::<usize>().ok()?.min(1 << 16)
-            };
-            result.extend(std::iter::repeat_n(chars[at + 1], count));
-            at = end + 1;
-        } else if is(at + 1, '-') && at + 2 < chars.len() {
-            let (first, last) = (chars[at], chars[at + 2]);
-            if first > last || u32::from(last) - u32::from(first) > 0xffff {
-                return None;
-            }
-            result.extend(first..=last);
-            at += 3;
-        } else {
-            result.push(chars[at]);
-            at += 1;
+    Some((first, Some(second)))
+}
+
+/// Expands escapes, ranges, classes and repetitions. `fill` is the length of `[x*]`, where it is allowed.
+fn expand_set(text: &str, fill: Option<usize>) -> Option<Vec<u8>> {
+    let chars: Vec<char> = split_into_bytes(text).chars().collect();
+    let (mut rest, mut result) = (&chars[..], Vec::new());
+    while !rest.is_empty() {
+        if let Some((bytes, after)) = read_brackets(rest, fill) {
+            result.extend(bytes?);
+            rest = after;
+            continue;
         }
+        let first = read_char(&mut rest)?;
+        let mut last = first;
+        if let ['-', _, ..] = rest {
+            rest = &rest[1..];
+            last = read_char(&mut rest).filter(|last| *last >= first)?;
+        }
+        result.extend(first..=last);
     }
     Some(result)
 }
 
-fn expand_class(name: &str) -> Option<Vec<char>> {
+/// Reads `[:class:]`, `[=x=]` or `[x*N]`. Returns its bytes if it is valid, and the text after it.
+fn read_brackets(text: &[char], fill: Option<usize>) -> Option<(Option<Vec<u8>>, &[char])> {
+    let mut rest = text.strip_prefix(&['['])?;
+    if let [kind @ (':' | '='), after @ ..] = rest
+        && let Some(length) = after.windows(2).position(|pair| pair == [*kind, ']'])
+    {
+        let name = String::from_iter(&after[..length]);
+        let bytes = if *kind == ':' {
+            expand_class(&name)
+        } else {
+            (name.len() == 1).then(|| name.into_bytes())
+        };
+        return Some((bytes, &after[length + 2..]));
+    }
+    let byte = read_char(&mut rest)?;
+    let rest = rest.strip_prefix(&['*'])?;
+    let length = rest.iter().position(|it| *it == ']')?;
+    let count = match String::from_iter(&rest[..length]).as_str() {
+        "" | "0" => fill,
+        digits => u16::from_str_radix(digits, if digits.starts_with('0') { 8 } else { 10 })
+            .ok()
+            .map(usize::from),
+    };
+    Some((count.map(|count| vec![byte; count]), &rest[length + 1..]))
+}
+
+fn read_char(rest: &mut &[char]) -> Option<u8> {
+    let char = match (*rest.split_off_first()?, rest.is_empty()) {
+        ('\\', false) => read_byte(rest, 8, 3).or_else(|| {
+            let letter = *rest.split_off_first()?;
+            find_control(letter).or(Some(letter))
+        })?,
+        (char, _) => char,
+    };
+    encode(&char.to_string()).first().copied()
+}
+
+fn expand_class(name: &str) -> Option<Vec<u8>> {
     let has: fn(&char) -> bool = match name {
         "alnum" => char::is_ascii_alphanumeric,
         "alpha" => char::is_ascii_alphabetic,
@@ -155,5 +156,5 @@ fn expand_class(name: &str) -> Option<Vec<char>> {
         "xdigit" => char::is_ascii_hexdigit,
         _ => return None,
     };
-    Some(('\0'..='\u{7f}').filter(has).collect())
+    Some((0..0x80).filter(|byte| has(&char::from(*byte))).collect())
 }

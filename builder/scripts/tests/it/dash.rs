@@ -14,23 +14,24 @@ use std::process::{Command, Stdio};
 
 /// The observable results of running a script.
 #[derive(PartialEq, Eq)]
-struct Result {
-    status: i32,
+pub(crate) struct Result {
+    /// -1 if the interpreter refused the script.
+    pub(crate) status: i32,
     output: String,
     files: BTreeMap<String, String>,
 }
 
 impl std::fmt::Debug for Result {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        writeln!(f, "status {}\n{}", self.status, self.output)?;
+        writeln!(f, "status {}, {:?}", self.status, self.output)?;
         for (path, file) in &self.files {
-            writeln!(f, "{path}: {file}")?;
+            writeln!(f, "{path}: {file:?}")?;
         }
         Ok(())
     }
 }
 
-fn run_with_dash(script: &str) -> Result {
+pub(crate) fn run_with_dash(script: &str) -> Result {
     let directory = tempfile::tempdir().unwrap();
     fs::set_permissions(directory.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
     let judge = Command::new("dash")
@@ -84,7 +85,7 @@ fn collect(root: &Path, directory: &Path, to: &mut BTreeMap<String, String>) {
     }
 }
 
-fn run_with_interpreter(script: &str) -> Result {
+pub(crate) fn run_with_interpreter(script: &str) -> Result {
     let mut registry = Registry::default();
     utilities::register(&mut registry);
     debian::register(&mut registry);

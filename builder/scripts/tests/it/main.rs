@@ -8,3 +8,4 @@
 mod dash;
 mod endless;
 mod leave_out;
+mod text_tools;

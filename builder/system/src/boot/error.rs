@@ -24,7 +24,7 @@ pub enum BootError {
     },
     #[error(
         "`image.config_txt` loads the device tree overlay {name}, but there is no {name}.dtbo next to the \
-         recipe, and Debian has only {known}"
+         recipe, and Debian has only {known}. Most overlays of Raspberry Pi OS do not fit Debian's kernel"
     )]
     NoDeviceTree { name: String, known: String },
     #[error(

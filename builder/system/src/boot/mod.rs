@@ -12,7 +12,7 @@ mod uefi;
 pub use bios::{BiosError, CORE_SECTOR};
 pub use error::BootError;
 pub use options::BootOptions;
-pub use raspberry_pi::PiBoards;
+pub use raspberry_pi::{IdleConfigLine, PiBoards, check_config_lines};
 
 use crate::{BaseSystem, Board, initramfs};
 use imgbuild_base::{Arch, Tree};

@@ -317,12 +317,14 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         layers: vec![file("layers/00-base-0123456789.squashfs")],
         updates: Vec::new(),
         secure_boot: Vec::new(),
+        results: vec![file("results/steps.json")],
         images: vec![ImageRecord {
             board: None,
             arch: None,
             file: file("etcd-0.img.zst"),
             packing: Packing::Zstd,
             block_map: file("etcd-0.img.bmap"),
+            templates: BTreeMap::from([("qcow2".into(), file("home.qcow2"))]),
             nodes: vec!["etcd-0".into()],
             secret: true,
             disk: DiskRecord {

@@ -95,6 +95,11 @@ fn servers_answer_after_the_first_boot_and_a_restart() {
     site.publish("1", "true");
     site.append(SETTINGS);
     follow_warnings(&site);
+    let notes = crate::support::run(&mut site.command("lock")).stderr;
+    assert_says(
+        &String::from_utf8_lossy(&notes),
+        &["only new nodes get the answers for slapd"],
+    );
     let nodes = site.start();
     let check = || {
         wait_until_booted(&nodes);
@@ -144,6 +149,23 @@ fn packages_that_share_files_or_need_a_user_work() {
         ),
         "1\n"
     );
+}
+
+/// inn2's script replaces /etc/aliases.db, which the node makes again at each boot.
+#[test]
+fn script_does_not_run_again_after_a_restart() {
+    let site = Site::new(r#""inn2", "postfix""#);
+    site.publish("1", "true");
+    site.append("[[package]]\nname = \"inn2\"\nscript = \"node\"");
+    follow_warnings(&site);
+    let nodes = site.start();
+    let has_run = || {
+        wait_until_booted(&nodes);
+        ask(&nodes, "journalctl -b -u imgbuild-scripts-inn2").contains("running postinst")
+    };
+    assert!(has_run());
+    restart(&nodes);
+    assert!(!has_run());
 }
 
 /// Like some of Debian's, it overwrites the key and the data at a first installation.

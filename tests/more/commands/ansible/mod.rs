@@ -12,7 +12,7 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ContentSource;
 use imgbuild_recipe::values::SourcePath;
 
-const PACKAGES: [&str; 3] = ["ansible-core==2.19.15", "passlib==1.7.4", "bcrypt==4.0.1"];
+pub(crate) const PACKAGES: [&str; 3] = ["ansible-core==2.19.15", "passlib==1.7.4", "bcrypt==4.0.1"];
 const RECIPE: &str = include_str!("recipe.toml");
 
 /// The text, or the error message.

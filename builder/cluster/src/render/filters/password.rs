@@ -6,10 +6,12 @@
 use crate::render::session::RenderSession;
 use crate::render::values::invalid_operation;
 use base64ct::{Base64Bcrypt, Base64ShaCrypt, Encoding as _};
-use imgbuild_base::Hasher;
+use imgbuild_base::{Digest, Hasher};
 use minijinja::value::from_args;
 use minijinja::{Error, Value};
 use sha_crypt::{Params, sha256_crypt, sha512_crypt};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// In bytes, as in libxcrypt.
 const LONGEST_PASSWORD: usize = 511;
@@ -22,7 +24,7 @@ type HashArguments<'a> = (
     Option<u32>,
 );
 
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum HashScheme {
     Sha256,
     Sha512,
@@ -78,13 +80,36 @@ pub(super) fn hash(args: &[Value], session: &RenderSession) -> Result<String, Er
             "the password is too long, or contains a NUL character",
         ));
     }
-    if scheme == HashScheme::Bcrypt {
-        session.budget.charge_bytes(128 << rounds)?;
-        hash_bcrypt(password, &salt, rounds, ident.unwrap_or("2b"))
+    let cost = if scheme == HashScheme::Bcrypt {
+        128 << rounds
     } else {
-        session.budget.charge_bytes(rounds as usize)?;
-        hash_sha_crypt(scheme, password, &salt, rounds)
-    }
+        rounds as usize
+    };
+    session.budget.charge_bytes(cost)?;
+    let mut key = Hasher::new();
+    key.field(format!("{scheme:?} {ident:?} {rounds} {salt}"))
+        .field(password);
+    remember(key.finish(), || match scheme {
+        HashScheme::Bcrypt => hash_bcrypt(password, &salt, rounds, ident.unwrap_or("2b")),
+        _ => hash_sha_crypt(scheme, password, &salt, rounds),
+    })
+}
+
+/// Computes each hash once per process, however many nodes have it. The keys are fast hashes of
+/// passwords, so they must never be written anywhere.
+fn remember(key: Digest, hash: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
+    type Slot = Arc<OnceLock<Result<String, String>>>;
+    static HASHES: Mutex<BTreeMap<Digest, Slot>> = Mutex::new(BTreeMap::new());
+    let slot = Arc::clone(
+        HASHES
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(key)
+            .or_default(),
+    );
+    let found =
+        slot.get_or_init(|| hash().map_err(|error| error.detail().unwrap_or_default().to_owned()));
+    found.clone().map_err(invalid_operation)
 }
 
 /// Changing this would change the files of existing recipes.

@@ -302,7 +302,9 @@ fn address_change_affects_only_the_expected_files() {
 
 #[test]
 fn certificates_must_be_valid_at_the_clock_floor() {
-    let mut tree = layers(&vm_3node()).remove(0).1;
+    let recipe = vm_3node();
+    let check_clock = |tree: &imgbuild_base::Tree| check_clock(tree, &recipe.nodes[0]);
+    let mut tree = layers(&recipe).remove(0).1;
     assert_eq!(check_clock(&tree), Ok(()));
     let floor = TreePath::new(CLOCK_FLOOR).unwrap();
     let mut at = |seconds: u32| {

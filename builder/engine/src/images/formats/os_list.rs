@@ -18,12 +18,13 @@ use std::io::Write as _;
 
 pub(super) const NAME: &str = "os-list.json";
 /// Output format version. Changing it causes an existing list to be regenerated.
-const VERSION: &str = "imgbuild os list 1";
+const VERSION: &str = "imgbuild os list 2";
 /// An icon bundled with Imager.
 const ICON: &str = "icons/use_custom.png";
 
 #[derive(Serialize)]
 struct OsListFile<'a> {
+    imager: serde_json::Value,
     os_list: Vec<OsListEntry<'a>>,
 }
 
@@ -126,7 +127,14 @@ pub(super) fn write(
             devices,
         })
         .collect();
-    let mut text = serde_json::to_vec_pretty(&OsListFile { os_list })
+    // Imager 2 first asks for one of these devices. Without tags, it shows every image.
+    let device = serde_json::json!({
+        "name": "Raspberry Pi",
+        "description": "Any board that these images support",
+        "tags": [],
+    });
+    let imager = serde_json::json!({ "devices": [device] });
+    let mut text = serde_json::to_vec_pretty(&OsListFile { imager, os_list })
         .map_err(|error| Failure::Other.error(error))?;
     text.push(b'\n');
     out.write(NAME, |mut file| file.write_all(&text))?;

@@ -2,10 +2,20 @@
 
 use super::common::{AuthorityArgs, ExpiryArgs, GlobalArgs, IdentityArgs};
 use super::complete;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use imgbuild_attest::manifest::Packing;
 use imgbuild_engine::output::names::NameTemplate;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::path::PathBuf;
+
+fn template_parser() -> impl TypedValueParser<Value = ImageFormat> {
+    let formats = ImageFormat::ALL
+        .into_iter()
+        .filter(|format| format.is_virtual_disk());
+    PossibleValuesParser::new(formats.map(ImageFormat::as_str))
+        .try_map(|word| word.parse::<ImageFormat>())
+}
 
 /// Options of `release`.
 #[derive(Args, Debug, Clone)]
@@ -26,6 +36,10 @@ pub(crate) struct ReleaseArgs {
         value_name = "COMPRESSION"
     )]
     pub(crate) compression: PackingArg,
+
+    /// The formats of the template for virtual machines, instead of the recipe's image.formats.
+    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = template_parser())]
+    pub(crate) format: Vec<ImageFormat>,
 
     /// Template for image names, with {node}, {cluster}, {etcd}, {arch} and {board}; {node} is
     /// `all` in images for all nodes [default: NAME-{arch}].

@@ -42,6 +42,16 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "Look for errors before a commit",
         "imgbuild check home",
     ),
+    (
+        "diff",
+        "See what your edits would change on the nodes",
+        "imgbuild diff home",
+    ),
+    (
+        "lock",
+        "Take the versions that staging has tested",
+        "imgbuild lock prod --from staging",
+    ),
     ("init", "Create a recipe interactively", "imgbuild init"),
     (
         "init",

@@ -5,7 +5,7 @@ use super::one_node::MemberContext;
 use crate::checker::error_at;
 use crate::error::closest_match;
 use crate::etcd_options::{EtcdSeries, OptionValue};
-use crate::resolved::{KeyKind, Warning};
+use crate::resolved::Warning;
 use crate::values::web::parse_origin;
 use imgbuild_base::find_closest;
 
@@ -160,11 +160,7 @@ fn check_tls(at: &MemberContext<'_>) {
 }
 
 fn check_suites(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
-    let suites = list_option(at, SUITES);
-    if suites.is_empty() {
-        return;
-    }
-    for suite in suites {
+    for suite in list_option(at, SUITES) {
         let name = suite.as_str();
         if SUITES_13.contains(&name) {
             warnings.push(Warning::CipherSuiteOf13 {
@@ -180,27 +176,6 @@ fn check_suites(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
             let why = format!("etcd does not support the cipher suite {suite}");
             reject_option(at, SUITES, &why, "etcd refuses to start", help);
         }
-    }
-    // Without TLS 1.3, at least one suite must match the certificate's key type.
-    if text_option(at, MAX) != Some("TLS1.2") {
-        return;
-    }
-    let key = at.node.pki.leaf.key;
-    let (kind, fits): (&str, fn(&str) -> bool) = match key {
-        KeyKind::P256 | KeyKind::Ed25519 => ("ECDSA", |suite| suite.contains("_ECDSA_")),
-        KeyKind::Rsa2048 | KeyKind::Rsa4096 => ("RSA", |suite| suite.contains("_RSA_")),
-    };
-    if !suites.iter().any(|suite| fits(suite)) {
-        reject_option(
-            at,
-            SUITES,
-            &format!(
-                "none of them works with the certificates' keys, {}",
-                key.as_str()
-            ),
-            &format!("expected one with {kind} in its name"),
-            "add such a suite, or choose another `key` in [pki]",
-        );
     }
 }
 

@@ -1,9 +1,11 @@
 //! awk's number conversion and formatting.
 
-use super::value::{AwkValue, format_general};
+use super::value::AwkValue;
+use crate::utilities::escapes::{byte_to_char, split_into_bytes};
 use crate::utilities::printf::FormatPrinter;
 
-pub(super) fn format_values(format: &str, values: &[AwkValue]) -> String {
+/// Returns `None` for an unknown conversion, or too few values.
+pub(super) fn format_values(format: &str, values: &[AwkValue]) -> Option<String> {
     let mut text = String::new();
     let mut values = values.iter();
     let mut rest = format;
@@ -26,39 +28,18 @@ pub(super) fn format_values(format: &str, values: &[AwkValue]) -> String {
             text.push('%');
             continue;
         }
-        let value = values.next().cloned().unwrap_or_default();
+        let value = values.next()?;
         let (letter, argument) = match letter {
             'd' | 'i' | 'o' | 'x' | 'X' | 'u' => {
                 (letter, truncate_to_integer(value.to_number()).to_string())
             }
-            'c' => match value {
-                AwkValue::Number(number) => {
-                    let code = u32::try_from(truncate_to_integer(number))
-                        .ok()
-                        .and_then(char::from_u32);
-                    (letter, code.map_or_else(String::new, String::from))
-                }
-                value => (letter, value.to_text()),
-            },
-            'g' | 'G' => {
-                let precision = flags
-                    .split_once('.')
-                    .and_then(|(_, text)| text.parse().ok());
-                let width = flags.split('.').next().unwrap_or_default().to_owned();
-                let argument = format_general(value.to_number(), precision.unwrap_or(6));
-                flags = width;
-                ('s', argument)
+            'c' if value.is_number() => {
+                let code = truncate_to_integer(value.to_number()).to_le_bytes()[0];
+                (letter, byte_to_char(code.into()).to_string())
             }
-            'e' | 'E' => {
-                let precision = flags
-                    .split_once('.')
-                    .and_then(|(_, text)| text.parse().ok());
-                let argument = format!("{:.*e}", precision.unwrap_or(6), value.to_number());
-                flags = flags.split('.').next().unwrap_or_default().to_owned();
-                ('s', argument)
-            }
-            'f' | 'F' => (letter, format!("{}", value.to_number())),
-            _ => ('s', value.to_text()),
+            'c' | 's' => (letter, value.to_text()),
+            'e' | 'E' | 'f' | 'F' | 'g' | 'G' => (letter, format!("{}", value.to_number())),
+            _ => return None,
         };
         let arguments = [argument];
         let mut printer = FormatPrinter::new(&arguments);
@@ -66,7 +47,7 @@ pub(super) fn format_values(format: &str, values: &[AwkValue]) -> String {
         text.push_str(&printer.take());
     }
     text.push_str(rest);
-    text
+    Some(split_into_bytes(&text))
 }
 
 pub(super) fn count_to_number(number: usize) -> f64 {

@@ -1,5 +1,10 @@
 //! The awk lexer (POSIX awk, Lexical Conventions).
 
+use crate::utilities::escapes::read_awk_escape;
+
+/// These would be taken for ordinary variables.
+const UNSUPPORTED: [&str; 5] = ["ARGC", "ARGV", "CONVFMT", "OFMT", "nextfile"];
+
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum AwkToken {
     Number(f64),
@@ -86,6 +91,9 @@ pub(super) fn tokenize_program(program: &str) -> Result<Vec<AwkToken>, String> {
                     at += 1;
                 }
                 let text: String = chars[start..at].iter().collect();
+                if UNSUPPORTED.contains(&text.as_str()) {
+                    return Err(text);
+                }
                 let keyword = KEYWORDS
                     .iter()
                     .chain(&MORE_KEYWORDS)
@@ -146,34 +154,11 @@ fn read_string(chars: &[char], mut at: usize) -> Result<(String, usize), String>
         match char {
             '"' => return Ok((text, at)),
             '\n' => return Err("unterminated string".to_owned()),
+            '\\' if chars.get(at) == Some(&'\n') => at += 1,
             '\\' => {
-                let next = *chars.get(at).ok_or("unterminated string")?;
-                at += 1;
-                match next {
-                    'n' => text.push('\n'),
-                    't' => text.push('\t'),
-                    'r' => text.push('\r'),
-                    '\\' => text.push('\\'),
-                    '"' => text.push('"'),
-                    '/' => text.push('/'),
-                    '0'..='7' | 'x' => {
-                        let radix = if next == 'x' { 16 } else { 8 };
-                        let mut value = next.to_digit(8).unwrap_or(0);
-                        for _ in 0..2 {
-                            let Some(digit) = chars.get(at).and_then(|it| it.to_digit(radix))
-                            else {
-                                break;
-                            };
-                            value = value * radix + digit;
-                            at += 1;
-                        }
-                        text.push(char::from_u32(value).unwrap_or(' '));
-                    }
-                    other => {
-                        text.push('\\');
-                        text.push(other);
-                    }
-                }
+                let mut rest = &chars[at..];
+                text.push(read_awk_escape(&mut rest).unwrap_or('\\'));
+                at = chars.len() - rest.len();
             }
             char => text.push(char),
         }
@@ -182,11 +167,24 @@ fn read_string(chars: &[char], mut at: usize) -> Result<(String, usize), String>
 
 fn read_regex(chars: &[char], mut at: usize) -> Result<(String, usize), String> {
     let mut text = String::new();
+    // Where the open bracket expression begins in `text`. A slash in it does not end the regex.
+    let mut bracket = None;
     loop {
         let char = *chars.get(at).ok_or("unterminated regexp")?;
         at += 1;
+        bracket = match (bracket, char) {
+            (None, '[') => Some(text.len()),
+            (Some(start), ']') => {
+                let inner = &text[start..];
+                let ends_class = inner.ends_with(':')
+                    && inner.matches("[:").count() > inner.matches(":]").count();
+                (ends_class && !inner.starts_with("[:") || matches!(inner, "[" | "[^"))
+                    .then_some(start)
+            }
+            _ => bracket,
+        };
         match char {
-            '/' => return Ok((text, at)),
+            '/' if bracket.is_none() => return Ok((text, at)),
             '\n' => return Err("unterminated regexp".to_owned()),
             '\\' if chars.get(at) == Some(&'/') => {
                 text.push('/');

@@ -1,4 +1,5 @@
-//! awk(1), following POSIX and mawk(1). Piping to or from commands is not supported.
+//! awk(1), following POSIX and mawk(1). Like mawk, it counts bytes. Piping to or from commands is not
+//! supported, and `for (key in array)` takes the keys in sorted order, where POSIX leaves it open.
 
 mod execute;
 mod format;
@@ -7,6 +8,7 @@ mod parse;
 mod program;
 mod value;
 
+use super::escapes::split_into_bytes;
 use crate::{CommandStatus, InterpretError, Invocation, decode};
 use execute::AwkInterpreter;
 
@@ -28,11 +30,6 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
             operands.extend(words.by_ref().cloned());
         } else if word.starts_with("-F") {
             let separator = value("-F").unwrap_or_default();
-            let separator = if separator == "t" {
-                "\t".to_owned()
-            } else {
-                separator
-            };
             assignments.push(format!("FS={separator}"));
         } else if word.starts_with("-v") {
             assignments.extend(value("-v"));
@@ -64,7 +61,7 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         }
         None => operands.remove(0),
     };
-    let program = match parse::parse_program(&program) {
+    let program = match parse::parse_program(&split_into_bytes(&program)) {
         Ok(program) => program,
         Err(message) => return Err(call.unknown_argument(&message)),
     };

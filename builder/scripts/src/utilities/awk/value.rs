@@ -44,7 +44,7 @@ impl AwkValue {
         }
     }
 
-    fn is_number(&self) -> bool {
+    pub(super) fn is_number(&self) -> bool {
         match self {
             Self::Unset | Self::Number(_) => true,
             Self::Text(_) => false,
@@ -121,33 +121,5 @@ fn number_text(number: f64) -> String {
     if number.fract() == 0.0 && number.abs() < EXACT {
         return format!("{number:.0}").replace("-0", if number == 0.0 { "0" } else { "-0" });
     }
-    format_general(number, 6)
-}
-
-/// Formats a number like C's `%.Ng`.
-pub(super) fn format_general(number: f64, precision: usize) -> String {
-    if number == 0.0 || !number.is_finite() {
-        return if number == 0.0 {
-            "0".to_owned()
-        } else {
-            number.to_string().to_lowercase()
-        };
-    }
-    let scientific = format!("{number:.*e}", precision.max(1) - 1);
-    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or(0);
-    let limit = i32::try_from(precision).unwrap_or(i32::MAX);
-    let trim = |text: &str| {
-        if text.contains('.') {
-            text.trim_end_matches('0').trim_end_matches('.').to_owned()
-        } else {
-            text.to_owned()
-        }
-    };
-    if exponent < -4 || exponent >= limit {
-        let sign = if exponent < 0 { '-' } else { '+' };
-        return format!("{}e{sign}{:02}", trim(mantissa), exponent.abs());
-    }
-    let decimals = usize::try_from(limit - 1 - exponent).unwrap_or(0);
-    trim(&format!("{number:.decimals$}"))
+    crate::utilities::printf::format_general(number, 6, false)
 }

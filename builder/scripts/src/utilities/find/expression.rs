@@ -1,7 +1,7 @@
 //! The syntax tree of find expressions.
 
 use crate::pattern::Pattern;
-use fancy_regex::Regex;
+use crate::utilities::regexes::Regex;
 
 /// A find test, action or operator.
 pub(super) enum FindExpression {

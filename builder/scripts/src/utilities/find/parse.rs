@@ -127,7 +127,9 @@ impl FindParser {
                     (format!("^\\({text}\\)$"), RegexSyntax::Basic)
                 };
                 let regex = regexes::compile_regex(&text, syntax, word == "-iregex");
-                FindExpression::Expression(regex.map_err(|why| call.unknown_argument(&why))?)
+                FindExpression::Expression(
+                    regex.map_err(|why| call.unknown_argument(&why.to_string()))?,
+                )
             }
             "-lname" => FindExpression::Link(Pattern::new(&self.next(call)?)),
             "-type" => FindExpression::Kind(self.next(call)?),

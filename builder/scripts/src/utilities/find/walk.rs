@@ -122,7 +122,7 @@ impl FindWalk {
             FindExpression::Name(pattern, false) => pattern.matches(name()),
             FindExpression::Path(pattern, true) => pattern.matches(&path.to_lowercase()),
             FindExpression::Path(pattern, false) => pattern.matches(path),
-            FindExpression::Expression(regex) => regex.is_match(path).unwrap_or(false),
+            FindExpression::Expression(regex) => regex.is_match(path),
             FindExpression::Link(pattern) => {
                 matches!(&entry.kind, Kind::Symlink(target) if pattern.matches(target))
             }

@@ -1,4 +1,4 @@
-//! GNU sed(1). `e` and `--debug` are unsupported, and `w` can write only to files in the tree.
+//! GNU sed(1), without its rarest commands and flags. `w` can write only to files in the tree.
 
 mod execute;
 mod parse;
@@ -17,7 +17,6 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
             ("file", 'f', Takes::Value),
             ("in-place", 'i', Takes::Maybe),
             ("null-data", 'z', Takes::Nothing),
-            ("posix", 'u', Takes::Nothing),
             ("quiet", 'n', Takes::Nothing),
             ("regexp-extended", 'E', Takes::Nothing),
             ("separate", 's', Takes::Nothing),
@@ -32,16 +31,18 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     };
     let parsed = match parse::parse_script(&script, options.has("Er")) {
         Ok(parsed) => parsed,
-        Err(message) => {
-            call.complain(format!("-e expression #1: {message}"))?;
-            return Ok(CommandStatus::FAILURE);
-        }
+        Err(error) => return error.report(call, CommandStatus::FAILURE),
     };
     let settings = SedSettings {
-        quiet: options.has("n") || script.starts_with("#n\n"),
+        quiet: options.has("n") || script.lines().next() == Some("#n"),
+        is_in_place: options.has("i"),
         end: if options.has("z") { '\0' } else { '\n' },
     };
-    if options.has("i") {
+    execute::create_output_files(call, &parsed)?;
+    if options.has("i") && options.operands.is_empty() {
+        call.complain("no input files")?;
+        return Ok(CommandStatus::FAILURE);
+    } else if options.has("i") {
         return edit_in_place(call, &options, &parsed, settings);
     }
     let mut status = CommandStatus::SUCCESS;
@@ -61,16 +62,13 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
             }
         }
     }
-    let groups: Vec<Vec<String>> = if options.has("s") {
-        inputs.into_iter().map(|input| vec![input]).collect()
-    } else {
-        vec![inputs]
-    };
-    for group in groups {
-        let mut machine = SedInterpreter::new(&parsed, settings, &group);
-        let ended = machine.run(call)?;
+    let mut machine = SedInterpreter::new(&parsed, settings);
+    for group in inputs.chunks(if options.has("s") { 1 } else { usize::MAX }) {
+        let ended = machine.run(call, group)?;
         call.print(&machine.take_output())?;
-        if let Some(code) = ended {
+        if ended.is_some() && !status.success() {
+            return Err(call.unknown_argument("q with a missing file"));
+        } else if let Some(code) = ended {
             return Ok(code);
         }
     }
@@ -88,6 +86,9 @@ fn read_script(
             return Ok(None);
         }
         return Ok(Some(options.operands.remove(0)));
+    }
+    if options.has("f") && options.last_of("ef") == Some('e') {
+        return Err(call.unknown_argument("-e after -f"));
     }
     let mut pieces: Vec<String> = options.values('e').map(str::to_owned).collect();
     for file in options.values('f').map(str::to_owned).collect::<Vec<_>>() {
@@ -126,8 +127,8 @@ fn edit_in_place(
             }
         };
         let input = [decode(&content).into_owned()];
-        let mut machine = SedInterpreter::new(parsed, settings, &input);
-        let ended = machine.run(call)?;
+        let mut machine = SedInterpreter::new(parsed, settings);
+        let ended = machine.run(call, &input)?;
         let output = encode(&machine.take_output()).into_owned();
         call.charge(output.len())?;
         if let Some(suffix) = options.value('i') {

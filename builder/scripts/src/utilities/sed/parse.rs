@@ -1,10 +1,10 @@
 //! The parser for sed scripts.
 
-use super::super::regexes::{RegexSyntax, compile_regex};
+use super::super::escapes::read_sed_escape;
+use super::super::regexes::{Regex, RegexSyntax, SyntaxError, compile_regex};
 use super::program::{
     LineAddress, ReplacementPiece, SedAction, SedCommand, SedScript, Substitution,
 };
-use fancy_regex::Regex;
 use std::collections::BTreeMap;
 
 struct SedParser {
@@ -13,7 +13,7 @@ struct SedParser {
     extended: bool,
 }
 
-pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, String> {
+pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, SyntaxError> {
     let mut parser = SedParser {
         chars: script.chars().collect(),
         at: 0,
@@ -34,16 +34,28 @@ pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, St
             parser.skip_while(|char| matches!(char, ' ' | '\t'));
             second = parser.parse_address()?;
             if second.is_none() {
-                return Err("unexpected `,'".to_owned());
+                return Err("unexpected `,'".into());
             }
         }
         parser.skip_while(|char| matches!(char, ' ' | '\t'));
-        let mut negated = false;
-        while parser.eat('!') {
-            negated = true;
-            parser.skip_while(|char| matches!(char, ' ' | '\t'));
-        }
+        let negated = parser.eat('!');
+        parser.skip_while(|char| matches!(char, ' ' | '\t'));
         let letter = parser.next().ok_or("missing command")?;
+        let is_misplaced = match (&first, &second) {
+            (Some(LineAddress::Line(0)), Some(LineAddress::Regex(_))) => "qQ#:}".contains(letter),
+            (Some(LineAddress::Line(0) | LineAddress::Plus(_) | LineAddress::Multiple(_)), _) => {
+                true
+            }
+            _ => {
+                first.is_some() && "#:}".contains(letter)
+                    || second.is_some() && "qQ".contains(letter)
+            }
+        };
+        if is_misplaced {
+            return Err(SyntaxError::Unsupported(format!(
+                "this address of `{letter}'"
+            )));
+        }
         let action = match letter {
             '{' => {
                 blocks.push(commands.len());
@@ -56,8 +68,10 @@ pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, St
                 SedAction::BlockEnd
             }
             ':' => {
-                parser.skip_while(|char| matches!(char, ' ' | '\t'));
-                labels.insert(parser.parse_label(), commands.len());
+                labels.insert(
+                    parser.parse_label().ok_or("\":\" lacks a label")?,
+                    commands.len(),
+                );
                 SedAction::Nothing
             }
             letter => parser.parse_action(letter)?,
@@ -68,6 +82,7 @@ pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, St
                 | SedAction::Append(_)
                 | SedAction::Insert(_)
                 | SedAction::Change(_)
+                | SedAction::Nothing
         ) {
             parser.end_of_command()?;
         }
@@ -78,10 +93,18 @@ pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, St
             action,
         });
     }
-    if blocks.is_empty() {
+    let is_lost = |command: &SedCommand| match &command.action {
+        SedAction::Branch(Some(label))
+        | SedAction::BranchIf(Some(label))
+        | SedAction::BranchUnless(Some(label)) => !labels.contains_key(label),
+        _ => false,
+    };
+    if commands.iter().any(is_lost) {
+        Err("can't find label for jump".into())
+    } else if blocks.is_empty() {
         Ok(SedScript { commands, labels })
     } else {
-        Err("unmatched `{'".to_owned())
+        Err("unmatched `{'".into())
     }
 }
 
@@ -124,22 +147,30 @@ impl SedParser {
         self.chars[start..self.at].iter().collect()
     }
 
-    fn parse_label(&mut self) -> String {
+    fn parse_label(&mut self) -> Option<String> {
+        self.skip_while(|char| matches!(char, ' ' | '\t'));
         let start = self.at;
-        self.skip_while(|char| !matches!(char, '\n' | ';'));
-        let text: String = self.chars[start..self.at].iter().collect();
-        text.trim_end().to_owned()
+        self.skip_while(|char| !char.is_whitespace() && !matches!(char, ';' | '}' | '#'));
+        (self.at > start).then(|| self.chars[start..self.at].iter().collect())
     }
 
-    fn end_of_command(&mut self) -> Result<(), String> {
+    /// Reads an escape such as `\t` or `\x27`, after its backslash.
+    fn parse_escape(&mut self) -> Option<char> {
+        let mut rest = &self.chars[self.at..];
+        let char = read_sed_escape(&mut rest)?;
+        self.at = self.chars.len() - rest.len();
+        Some(char)
+    }
+
+    fn end_of_command(&mut self) -> Result<(), SyntaxError> {
         self.skip_while(|char| matches!(char, ' ' | '\t'));
         match self.peek() {
             None | Some('\n' | ';' | '}' | '#') => Ok(()),
-            Some(_) => Err("extra characters after command".to_owned()),
+            Some(_) => Err("extra characters after command".into()),
         }
     }
 
-    fn parse_address(&mut self) -> Result<Option<LineAddress>, String> {
+    fn parse_address(&mut self) -> Result<Option<LineAddress>, SyntaxError> {
         match self.peek() {
             Some('$') => {
                 self.at += 1;
@@ -178,7 +209,7 @@ impl SedParser {
         }
     }
 
-    fn parse_regex_address(&mut self, delimiter: char) -> Result<LineAddress, String> {
+    fn parse_regex_address(&mut self, delimiter: char) -> Result<LineAddress, SyntaxError> {
         let text = self.read_delimited(delimiter, true)?;
         let mut ignore_case = false;
         let mut many_lines = false;
@@ -199,46 +230,41 @@ impl SedParser {
         text: &str,
         ignore_case: bool,
         many_lines: bool,
-    ) -> Result<Option<Regex>, String> {
+    ) -> Result<Option<Regex>, SyntaxError> {
         if text.is_empty() {
             return Ok(None);
         }
         if many_lines {
-            return Err("unknown option: M".to_owned());
+            return Err(SyntaxError::Unsupported("the flag M".to_owned()));
         }
         let syntax = if self.extended {
-            RegexSyntax::Extended
+            RegexSyntax::SedExtended
         } else {
-            RegexSyntax::Basic
+            RegexSyntax::SedBasic
         };
         compile_regex(text, syntax, ignore_case).map(Some)
     }
 
-    /// Reads text up to `delimiter`. A backslash-escaped delimiter is literal.
-    fn read_delimited(&mut self, delimiter: char, is_regex: bool) -> Result<String, String> {
+    /// Reads text up to `delimiter`. An escaped delimiter loses its backslash, and may then be an operator.
+    fn read_delimited(&mut self, delimiter: char, is_regex: bool) -> Result<String, SyntaxError> {
         let mut text = String::new();
         let mut in_bracket = false;
         loop {
             match self.next() {
-                None => return Err("unterminated command".to_owned()),
+                None => return Err("unterminated command".into()),
                 Some(char) if char == delimiter && !in_bracket => return Ok(text),
-                Some('\\') => match self.next() {
-                    None => return Err("unterminated command".to_owned()),
-                    Some(char) if char == delimiter => {
-                        // In a regex, an escaped delimiter matches literally.
-                        if !is_regex || "|+?(){}".contains(char) && !self.extended {
-                            text.push(char);
-                        } else {
-                            if "*.[]^$".contains(char) {
-                                text.push('\\');
-                            }
-                            text.push(char);
-                        }
+                Some('\n') => return Err("unterminated command".into()),
+                Some('\\') if !in_bracket && self.eat(delimiter) => text.push(delimiter),
+                Some('\\') => match self.parse_escape() {
+                    Some(char) if is_regex && r"$()*+-.?[\]^{|}".contains(char) || char == '\\' => {
+                        return Err(SyntaxError::Unsupported(format!("an escape for {char}")));
                     }
-                    Some('n') if is_regex && !in_bracket => text.push('\n'),
-                    Some(char) => {
+                    Some(char) => text.push(char),
+                    None => {
                         text.push('\\');
-                        text.push(char);
+                        if !in_bracket || self.peek() == Some('\\') {
+                            text.extend(self.next());
+                        }
                     }
                 },
                 Some(char) => {
@@ -280,7 +306,7 @@ impl SedParser {
         }
     }
 
-    fn parse_action(&mut self, letter: char) -> Result<SedAction, String> {
+    fn parse_action(&mut self, letter: char) -> Result<SedAction, SyntaxError> {
         let blanks = |char: char| matches!(char, ' ' | '\t');
         Ok(match letter {
             '#' => {
@@ -291,11 +317,7 @@ impl SedParser {
             'i' => SedAction::Insert(self.parse_text()?),
             'c' => SedAction::Change(self.parse_text()?),
             'b' | 't' | 'T' => {
-                self.skip_while(blanks);
-                let start = self.at;
-                self.skip_while(|char| !matches!(char, '\n' | ';' | '}'));
-                let label: String = self.chars[start..self.at].iter().collect();
-                let label = Some(label.trim().to_owned()).filter(|label| !label.is_empty());
+                let label = self.parse_label();
                 match letter {
                     'b' => SedAction::Branch(label),
                     't' => SedAction::BranchIf(label),
@@ -339,17 +361,20 @@ impl SedParser {
                 let from = unescape_operand(&self.read_delimited(delimiter, false)?);
                 let to = unescape_operand(&self.read_delimited(delimiter, false)?);
                 if from.len() != to.len() {
-                    return Err("strings for `y' command are different lengths".to_owned());
+                    return Err("strings for `y' command are different lengths".into());
                 }
                 SedAction::Transliterate(from.into_iter().zip(to).collect())
             }
-            other => return Err(format!("unknown command: `{other}'")),
+            'e' | 'F' | 'l' | 'R' | 'v' | 'W' | 'z' => {
+                return Err(SyntaxError::Unsupported(format!("the command `{letter}'")));
+            }
+            other => return Err(SyntaxError::Invalid(format!("unknown command: `{other}'"))),
         })
     }
 
     /// Parses the text of `a`, `i` or `c`, which is either on the same line or after a
     /// backslash-newline.
-    fn parse_text(&mut self) -> Result<String, String> {
+    fn parse_text(&mut self) -> Result<String, SyntaxError> {
         self.skip_while(|char| matches!(char, ' ' | '\t'));
         // `a\text` on one line keeps its leading blanks.
         let continued = self.eat('\\');
@@ -361,18 +386,14 @@ impl SedParser {
             return if continued {
                 Ok(String::new())
             } else {
-                Err("expected \\ after `a', `c' or `i'".to_owned())
+                Err("expected \\ after `a', `c' or `i'".into())
             };
         }
         let mut text = String::new();
         while let Some(char) = self.next() {
             match char {
                 '\n' => break,
-                '\\' => match self.next() {
-                    Some('t') => text.push('\t'),
-                    Some(next) => text.push(next),
-                    None => {}
-                },
+                '\\' => text.extend(self.parse_escape().or_else(|| self.next())),
                 char => text.push(char),
             }
         }
@@ -380,11 +401,9 @@ impl SedParser {
         Ok(text)
     }
 
-    fn parse_substitution(&mut self) -> Result<SedAction, String> {
+    fn parse_substitution(&mut self) -> Result<SedAction, SyntaxError> {
         let delimiter = self.next().ok_or("unterminated `s' command")?;
-        let text = self
-            .read_delimited(delimiter, true)
-            .map_err(|_| "unterminated `s' command")?;
+        let text = self.read_delimited(delimiter, true)?;
         let replacement = self.parse_replacement(delimiter)?;
         let mut substitution = Substitution {
             regex: None,
@@ -397,8 +416,8 @@ impl SedParser {
         let (mut ignore_case, mut many_lines) = (false, false);
         loop {
             match self.peek() {
-                Some('g') => substitution.global = true,
-                Some('p') => substitution.print = true,
+                Some('g') if !substitution.global => substitution.global = true,
+                Some('p') if !substitution.print => substitution.print = true,
                 Some('i' | 'I') => ignore_case = true,
                 Some('m' | 'M') => many_lines = true,
                 Some('w') => {
@@ -408,19 +427,27 @@ impl SedParser {
                     break;
                 }
                 Some(char) if char.is_ascii_digit() => {
-                    substitution.number = self.parse_number().unwrap_or(1).max(1);
+                    substitution.number = self
+                        .parse_number()
+                        .filter(|it| *it > 0)
+                        .ok_or("invalid number")?;
                     continue;
                 }
-                Some('e') => return Err("unknown option to `s'".to_owned()),
+                Some('e') => return Err(SyntaxError::Unsupported("the flag e".to_owned())),
                 _ => break,
             }
             self.at += 1;
         }
         substitution.regex = self.build_regex(&text, ignore_case, many_lines)?;
+        let groups = substitution.regex.as_ref().map_or(9, Regex::group_count);
+        let is_missing = |it: &ReplacementPiece| matches!(it, ReplacementPiece::Group(number) if *number > groups);
+        if substitution.replacement.iter().any(is_missing) {
+            return Err("invalid reference on `s' command's RHS".into());
+        }
         Ok(SedAction::Substitute(Box::new(substitution)))
     }
 
-    fn parse_replacement(&mut self, delimiter: char) -> Result<Vec<ReplacementPiece>, String> {
+    fn parse_replacement(&mut self, delimiter: char) -> Result<Vec<ReplacementPiece>, SyntaxError> {
         let mut pieces = Vec::new();
         let mut text = String::new();
         loop {
@@ -430,27 +457,25 @@ impl SedParser {
             }
             let piece = match char {
                 '&' => ReplacementPiece::Group(0),
-                '\\' => match self.next().ok_or("unterminated `s' command")? {
-                    digit @ '0'..='9' => {
-                        let group = digit.to_digit(10).unwrap_or(0);
-                        ReplacementPiece::Group(usize::try_from(group).unwrap_or(0))
+                '\n' => return Err("unterminated `s' command".into()),
+                '\\' => {
+                    let literal = self
+                        .eat(delimiter)
+                        .then_some(delimiter)
+                        .or_else(|| self.parse_escape());
+                    match (literal, literal.or_else(|| self.next())) {
+                        (None, Some(digit @ '0'..='9')) => {
+                            ReplacementPiece::Group(digit as usize - '0' as usize)
+                        }
+                        (None, Some(case @ ('U' | 'L' | 'u' | 'l' | 'E'))) => {
+                            ReplacementPiece::Case(case)
+                        }
+                        (_, other) => {
+                            text.extend(other);
+                            continue;
+                        }
                     }
-                    case @ ('U' | 'L' | 'u' | 'l' | 'E') if case != delimiter => {
-                        ReplacementPiece::Case(case)
-                    }
-                    'n' if delimiter != 'n' => {
-                        text.push('\n');
-                        continue;
-                    }
-                    't' if delimiter != 't' => {
-                        text.push('\t');
-                        continue;
-                    }
-                    other => {
-                        text.push(other);
-                        continue;
-                    }
-                },
+                }
                 char => {
                     text.push(char);
                     continue;
@@ -470,18 +495,5 @@ impl SedParser {
 
 /// Unescapes one operand of the `y` command.
 fn unescape_operand(text: &str) -> Vec<char> {
-    let mut result = Vec::new();
-    let mut chars = text.chars();
-    while let Some(char) = chars.next() {
-        result.push(match char {
-            '\\' => match chars.next() {
-                Some('n') => '\n',
-                Some('t') => '\t',
-                Some(other) => other,
-                None => '\\',
-            },
-            char => char,
-        });
-    }
-    result
+    text.replace("\\\\", "\\").chars().collect()
 }

@@ -1,6 +1,6 @@
 //! The syntax tree of a sed script.
 
-use fancy_regex::Regex;
+use crate::utilities::regexes::Regex;
 use std::collections::BTreeMap;
 
 /// A flat list of commands, in which blocks are implemented as jumps.

@@ -4,8 +4,10 @@ mod boards;
 mod device_trees;
 mod fdt;
 mod firmware;
+mod idle_lines;
 
 pub use boards::PiBoards;
+pub use idle_lines::{IdleConfigLine, check_config_lines};
 
 use super::error::BootError;
 use super::options::{BootOptions, command_line};

@@ -34,12 +34,12 @@ impl AwkInterpreter<'_> {
                 if let [text, pattern] = arguments {
                     let text = self.evaluate(call, text)?.to_text();
                     let regex = self.evaluate_regex(call, pattern)?;
-                    let found = regex.find(&text).ok().flatten();
+                    let found = regex.find_at(&text, 0).map(|found| found.range());
                     let (start, length) = found.map_or((0.0, -1.0), |found| {
-                        let start = text[..found.start()].chars().count() + 1;
+                        let start = text[..found.start].chars().count() + 1;
                         (
                             count_to_number(start),
-                            count_to_number(found.as_str().chars().count()),
+                            count_to_number(text[found].chars().count()),
                         )
                     });
                     self.variables
@@ -73,9 +73,14 @@ impl AwkInterpreter<'_> {
             }
             "substr" => {
                 let whole: Vec<char> = text(0).chars().collect();
-                let start = number(1).round();
+                let start = number(1);
+                if number(2).fract() != 0.0 || start.fract() != 0.0 || start < 0.0 {
+                    return Err(call.unknown_argument("substr() with such positions").into());
+                }
+                // Unlike POSIX, mawk does not shorten the result for a start of 0.
+                let start = start.max(1.0);
                 let end = if values.len() > 2 {
-                    start + number(2).round()
+                    start + number(2)
                 } else {
                     f64::INFINITY
                 };
@@ -85,9 +90,7 @@ impl AwkInterpreter<'_> {
                 });
                 AwkValue::Text(places.map(|(_, char)| *char).collect())
             }
-            "sprintf" => {
-                AwkValue::Text(format_values(&text(0), values.get(1..).unwrap_or_default()))
-            }
+            "sprintf" => AwkValue::Text(apply_format(call, &values)?),
             "int" => AwkValue::Number(number(0).trunc()),
             "sqrt" => AwkValue::Number(number(0).sqrt()),
             "exp" => AwkValue::Number(number(0).exp()),
@@ -168,30 +171,13 @@ impl AwkInterpreter<'_> {
         let replacement = self.evaluate(call, replacement)?.to_text();
         let text = self.evaluate(call, place)?.to_text();
         let mut result = String::new();
-        let (mut copied, mut search, mut made) = (0, 0, 0_usize);
-        while search <= text.len() {
-            let Ok(Some(found)) = regex.find_from_pos(&text, search) else {
-                break;
-            };
+        let (mut copied, mut made) = (0, 0_usize);
+        for found in regex.find_all(&text).take(if all { usize::MAX } else { 1 }) {
             call.step(1)?;
-            let is_new = !(found.as_str().is_empty() && found.start() == copied && made > 0);
-            if is_new {
-                result.push_str(&text[copied..found.start()]);
-                expand_replacement(&replacement, found.as_str(), &mut result);
-                copied = found.end();
-                made += 1;
-                if !all {
-                    break;
-                }
-            }
-            search = if found.as_str().is_empty() {
-                text[found.end()..]
-                    .chars()
-                    .next()
-                    .map_or(text.len() + 1, |it| found.end() + it.len_utf8())
-            } else {
-                found.end()
-            };
+            result.push_str(&text[copied..found.range().start]);
+            expand_replacement(&replacement, found.group(0, &text), &mut result);
+            copied = found.range().end;
+            made += 1;
         }
         if made > 0 {
             result.push_str(&text[copied..]);
@@ -212,11 +198,12 @@ impl AwkInterpreter<'_> {
         };
         let text = self.evaluate(call, text)?.to_text();
         let separator = match arguments.get(2) {
-            Some(Expression::Regex(text)) => text.clone(),
+            // Unlike a string, a regex of one character is not special.
+            Some(Expression::Regex(text)) => format!("({text})"),
             Some(other) => self.evaluate(call, other)?.to_text(),
             None => self.text_of("FS"),
         };
-        let pieces = split_fields(&text, &separator);
+        let pieces = split_fields(call, &text, &separator)?;
         let made = pieces.len();
         let pairs = pieces
             .into_iter()
@@ -235,9 +222,15 @@ impl AwkInterpreter<'_> {
         for value in values {
             results.push(self.evaluate(call, value)?);
         }
-        let format = results.first().map(AwkValue::to_text).unwrap_or_default();
-        Ok(format_values(&format, results.get(1..).unwrap_or_default()))
+        apply_format(call, &results)
     }
+}
+
+/// The first value is the format.
+fn apply_format(call: &Invocation<'_>, values: &[AwkValue]) -> Result<String, StatementExit> {
+    let format = values.first().map(AwkValue::to_text).unwrap_or_default();
+    let text = format_values(&format, values.get(1..).unwrap_or_default());
+    text.ok_or_else(|| call.unknown_argument(&format).into())
 }
 
 /// Expands a replacement string, in which `&` is the matched text and `\&` is a literal ampersand.

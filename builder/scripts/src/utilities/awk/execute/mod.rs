@@ -9,7 +9,7 @@ use super::format::truncate_to_integer;
 use super::program::{AwkProgram, AwkStatement, PrintTarget, RulePattern};
 use super::value::AwkValue;
 use crate::process::Variables;
-use crate::utilities::escapes::{self, EscapeSyntax};
+use crate::utilities::escapes::{read_awk_escape, split_into_bytes};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -27,6 +27,8 @@ pub(super) struct AwkInterpreter<'p> {
     /// The remaining operands, which are input files and assignments.
     operands: VecDeque<String>,
     read_any: bool,
+    /// Whether an input file could not be read, which ends the program.
+    lacks_input: bool,
     in_range: Vec<bool>,
     output: String,
     files: BTreeMap<String, String>,
@@ -60,7 +62,10 @@ impl<'p> AwkInterpreter<'p> {
     pub(super) fn new(program: &'p AwkProgram, operands: &[String], shell: &Variables) -> Self {
         let exported = shell.iter().filter(|(_, variable)| variable.exported);
         let environment = exported.filter_map(|(name, variable)| {
-            Some((name.to_owned(), AwkValue::Input(variable.value.clone()?)))
+            Some((
+                name.to_owned(),
+                AwkValue::Input(split_into_bytes(variable.value.as_ref()?)),
+            ))
         });
         let mut variables = BTreeMap::new();
         for (name, text) in [
@@ -72,6 +77,9 @@ impl<'p> AwkInterpreter<'p> {
         ] {
             variables.insert(name.to_owned(), AwkValue::Text(text.to_owned()));
         }
+        for name in ["NR", "FNR"] {
+            variables.insert(name.to_owned(), AwkValue::Number(0.0));
+        }
         Self {
             program,
             variables,
@@ -82,6 +90,7 @@ impl<'p> AwkInterpreter<'p> {
             pending: VecDeque::new(),
             operands: operands.iter().cloned().collect(),
             read_any: false,
+            lacks_input: false,
             in_range: vec![false; program.rules.len()],
             output: String::new(),
             files: BTreeMap::new(),
@@ -97,8 +106,16 @@ impl<'p> AwkInterpreter<'p> {
         if !crate::syntax::ast::is_name(name) {
             return false;
         }
-        let mut plain = String::new();
-        escapes::expand_escapes(value, EscapeSyntax::Format, &mut plain);
+        let chars: Vec<char> = split_into_bytes(value).chars().collect();
+        let (mut rest, mut plain) = (&chars[..], String::new());
+        while let Some(&char) = rest.split_off_first() {
+            plain.push(
+                (char == '\\')
+                    .then(|| read_awk_escape(&mut rest))
+                    .flatten()
+                    .unwrap_or(char),
+            );
+        }
         self.variables
             .insert(name.to_owned(), AwkValue::Input(plain));
         true
@@ -169,6 +186,9 @@ impl<'p> AwkInterpreter<'p> {
                     _ => {}
                 }
             }
+        }
+        if self.lacks_input {
+            return Ok(CommandStatus::USAGE);
         }
         for rule in program
             .rules

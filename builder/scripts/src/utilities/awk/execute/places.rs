@@ -72,9 +72,10 @@ impl AwkInterpreter<'_> {
             Expression::Field(index) => {
                 let index = self.evaluate(call, index)?.to_number();
                 self.set_field(
+                    call,
                     usize::try_from(truncate_to_integer(index)).unwrap_or(0),
                     value.to_text(),
-                );
+                )?;
             }
             Expression::Element(array, index) => {
                 let key = self.evaluate_subscript(call, index)?;

@@ -2,6 +2,7 @@
 
 use super::AwkInterpreter;
 use crate::utilities::awk::value::AwkValue;
+use crate::utilities::escapes::split_into_bytes;
 use crate::utilities::regexes::{RegexSyntax, compile_regex};
 use crate::{InterpretError, Invocation, decode};
 
@@ -14,7 +15,7 @@ impl AwkInterpreter<'_> {
         loop {
             call.step(1)?;
             if let Some(record) = self.pending.pop_front() {
-                self.set_record(record);
+                self.set_record(call, record)?;
                 for name in ["NR", "FNR"] {
                     let count = self.variables.get(name).map_or(0.0, AwkValue::to_number);
                     self.variables
@@ -34,39 +35,35 @@ impl AwkInterpreter<'_> {
             self.variables
                 .insert("FILENAME".to_owned(), AwkValue::Text(file.clone()));
             match call.read(&file)? {
-                Ok(content) => self.split_records(&decode(&content)),
-                Err(error) => call.complain(format!("cannot open {file}: {error}"))?,
+                Ok(content) => self.split_records(call, &split_into_bytes(&decode(&content)))?,
+                Err(error) => {
+                    call.complain(format!("cannot open {file}: {error}"))?;
+                    self.lacks_input = true;
+                    return Ok(false);
+                }
             }
         }
     }
 
-    fn split_records(&mut self, text: &str) {
-        let separator = self.text_of("RS");
-        let records: Vec<String> = if separator.is_empty() {
-            text.trim_matches('\n')
-                .split("\n\n")
-                .map(|paragraph| paragraph.trim_matches('\n').to_owned())
-                .filter(|paragraph| !paragraph.is_empty())
-                .collect()
-        } else {
-            let text = text.strip_suffix(separator.as_str()).unwrap_or(text);
-            if text.is_empty() {
-                Vec::new()
-            } else {
-                text.split(separator.as_str()).map(str::to_owned).collect()
-            }
+    fn split_records(&mut self, call: &Invocation<'_>, text: &str) -> Result<(), InterpretError> {
+        let mut records = match self.text_of("RS").as_str() {
+            "" => split_fields(call, text.trim_matches('\n'), "\n\n+")?,
+            " " => split_fields(call, text, "[ ]")?,
+            separator => split_fields(call, text, separator)?,
         };
+        records.pop_if(|last| last.is_empty());
         self.pending = records.into();
-        // A file that contains only an empty line has one empty record.
-        if text == separator && !separator.is_empty() {
-            self.pending.push_back(String::new());
-        }
+        Ok(())
     }
 
-    pub(super) fn set_record(&mut self, record: String) {
-        let separator = self.text_of("FS");
-        self.fields = split_fields(&record, &separator);
+    pub(super) fn set_record(
+        &mut self,
+        call: &Invocation<'_>,
+        record: String,
+    ) -> Result<(), InterpretError> {
+        self.fields = split_fields(call, &record, &self.text_of("FS"))?;
         self.record = record;
+        Ok(())
     }
 
     pub(super) fn get_field(&self, index: usize) -> AwkValue {
@@ -75,14 +72,21 @@ impl AwkInterpreter<'_> {
             Some(at) => self
                 .fields
                 .get(at)
-                .map_or(AwkValue::Unset, |text| AwkValue::Input(text.clone())),
+                .map_or(AwkValue::Text(String::new()), |text| {
+                    AwkValue::Input(text.clone())
+                }),
         }
     }
 
-    pub(super) fn set_field(&mut self, index: usize, text: String) {
+    pub(super) fn set_field(
+        &mut self,
+        call: &Invocation<'_>,
+        index: usize,
+        text: String,
+    ) -> Result<(), InterpretError> {
         const MOST_FIELDS: usize = 1 << 16;
         match index {
-            0 => self.set_record(text),
+            0 => self.set_record(call, text),
             index => {
                 let index = index.min(MOST_FIELDS);
                 if self.fields.len() < index {
@@ -90,28 +94,40 @@ impl AwkInterpreter<'_> {
                 }
                 self.fields[index - 1] = text;
                 self.record = self.fields.join(&self.text_of("OFS"));
+                Ok(())
             }
         }
     }
 }
 
-pub(super) fn split_fields(text: &str, separator: &str) -> Vec<String> {
-    if text.is_empty() {
-        return Vec::new();
-    }
-    match separator {
-        " " => text.split_whitespace().map(str::to_owned).collect(),
+pub(super) fn split_fields(
+    call: &Invocation<'_>,
+    text: &str,
+    separator: &str,
+) -> Result<Vec<String>, InterpretError> {
+    Ok(match separator {
+        _ if text.is_empty() => Vec::new(),
+        " " => text
+            .split([' ', '\t', '\n'])
+            .filter(|it| !it.is_empty())
+            .map(str::to_owned)
+            .collect(),
         "" => text.chars().map(String::from).collect(),
-        one if one.chars().count() == 1 && one != "\\" => {
-            text.split(one).map(str::to_owned).collect()
+        one if one.chars().count() == 1 => text.split(one).map(str::to_owned).collect(),
+        pattern => {
+            let regex = compile_regex(pattern, RegexSyntax::Awk, false);
+            let regex = regex.map_err(|error| call.unknown_argument(&error.to_string()))?;
+            let gaps = regex
+                .find_all(text)
+                .map(|found| found.range())
+                .filter(|it| !it.is_empty());
+            let mut start = 0;
+            let field = |gap: std::ops::Range<usize>| {
+                text[std::mem::replace(&mut start, gap.end)..gap.start].to_owned()
+            };
+            gaps.chain(std::iter::once(text.len()..text.len()))
+                .map(field)
+                .collect()
         }
-        expression => match compile_regex(expression, RegexSyntax::Extended, false) {
-            Ok(regex) => regex
-                .split(text)
-                .filter_map(Result::ok)
-                .map(str::to_owned)
-                .collect(),
-            Err(_) => vec![text.to_owned()],
-        },
-    }
+    })
 }

@@ -5,8 +5,7 @@ use crate::Invocation;
 use crate::utilities::awk::format::truncate_to_integer;
 use crate::utilities::awk::program::Expression;
 use crate::utilities::awk::value::AwkValue;
-use crate::utilities::regexes::{RegexSyntax, compile_regex};
-use fancy_regex::Regex;
+use crate::utilities::regexes::{Regex, RegexSyntax, compile_regex};
 
 impl AwkInterpreter<'_> {
     pub(super) fn evaluate_regex(
@@ -18,8 +17,8 @@ impl AwkInterpreter<'_> {
             Expression::Regex(text) => text.clone(),
             other => self.evaluate(call, other)?.to_text(),
         };
-        compile_regex(&text, RegexSyntax::Extended, false)
-            .map_err(|error| call.unknown_argument(&error).into())
+        compile_regex(&text, RegexSyntax::Awk, false)
+            .map_err(|error| call.unknown_argument(&error.to_string()).into())
     }
 
     pub(super) fn evaluate(
@@ -32,7 +31,7 @@ impl AwkInterpreter<'_> {
             Expression::Text(text) => AwkValue::Text(text.clone()),
             Expression::Regex(_) => {
                 let regex = self.evaluate_regex(call, expression)?;
-                AwkValue::from_bool(regex.is_match(&self.record).unwrap_or(false))
+                AwkValue::from_bool(regex.is_match(&self.record))
             }
             Expression::Variable(name) => self.get_variable(name),
             Expression::Field(index) => {
@@ -103,7 +102,7 @@ impl AwkInterpreter<'_> {
                 }
                 if let Some(place) = place {
                     let line = std::mem::take(&mut self.record);
-                    self.set_record(before);
+                    self.set_record(call, before)?;
                     self.assign_to(call, place, AwkValue::Input(line))?;
                 }
                 AwkValue::Number(1.0)
@@ -125,7 +124,7 @@ impl AwkInterpreter<'_> {
             "||" if left.is_true() => return Ok(AwkValue::from_bool(true)),
             "~" | "!~" => {
                 let regex = self.evaluate_regex(call, right)?;
-                let hit = regex.is_match(&left.to_text()).unwrap_or(false);
+                let hit = regex.is_match(&left.to_text());
                 return Ok(AwkValue::from_bool(hit == (operator == "~")));
             }
             _ => {}
