@@ -72,11 +72,11 @@ measure_from_release() (
   flash=("$imgbuild" flash ./pi-2node.toml controller-0 card --yes)
   best nothing "$imgbuild" verify release --key key.pub
   report "verify, one card's image"
-  verifying=$wall
+  checking=$wall
   best nothing "${flash[@]}" --store "$store"
   report "flash, from a full store"
   writing=$wall
   best no_store "${flash[@]}" --store empty --from release --key key.pub
   report "flash --from, with an empty store"
-  ratio "flash --from / (verify + flash)" "$wall" "$(awk "BEGIN { print $verifying + $writing }")"
+  ratio "flash --from / (verify + flash)" "$wall" "$(awk "BEGIN { print $checking + $writing }")"
 )

@@ -123,7 +123,8 @@ fn links_resolve_to_files_and_headings() {
             let file = repository().join(&to);
             assert!(file.exists(), "{from} links to {target}, which is missing");
             assert!(
-                !from_the_book || to.starts_with("docs"),
+                // `make book` links the sources next to the book.
+                !from_the_book || to.starts_with("docs") || to.starts_with("builder"),
                 "{from} links to {target}, which is not in the book: name the file instead"
             );
             if !fragment.is_empty() {

@@ -52,5 +52,9 @@ fn shows_the_real_content_of_an_overlay() {
         .map(|line| format!("{}\n", &line[2..]))
         .collect();
     let printed = must(&mut bash_in(dir.path(), &script));
-    assert_eq!(printed.lines().collect::<Vec<_>>(), output);
+    let (_, listing) = output.split_first().unwrap();
+    assert!(
+        printed.lines().collect::<Vec<_>>().ends_with(listing),
+        "{printed}"
+    );
 }

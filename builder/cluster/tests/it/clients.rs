@@ -147,7 +147,7 @@ fn admin_bundle_matches_the_node_roles() {
     assert_eq!(files(&bundle), expected.map(str::to_owned).into());
     let readme = text(&bundle, "README.md");
     assert!(!readme.contains("etcd"), "{readme}");
-    assert!(text(&bundle, "inventory.yml").contains("\nnodes:\n  hosts:\n    ns1:\n"));
+    assert!(text(&bundle, "inventory.yml").contains("\nnodes:\n  hosts:\n    \"ns1\":\n"));
 
     let bundle = with(&with_client(""), |composer| {
         composer.build_admin_files().unwrap()

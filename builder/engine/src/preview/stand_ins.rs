@@ -183,7 +183,7 @@ pub(super) fn read_sources(
 pub(super) fn replace_keys(recipe: &mut Recipe) {
     if find_authority(recipe).is_some() {
         recipe.pki.authority = PkiAuthority::Derived {
-            common_name: "the owner's CA".into(),
+            common_name: "the owner's CA",
             key: KeyKind::P256,
             days: AUTHORITY_DAYS,
         };

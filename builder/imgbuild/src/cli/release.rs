@@ -59,7 +59,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     }
     let formats = match &args.format[..] {
         [] => recipe.image.formats.clone(),
-        given => given.iter().copied().collect(),
+        given => given.to_vec(),
     };
     let released = release::release(&release::ReleaseRequest {
         formats,

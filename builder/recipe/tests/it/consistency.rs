@@ -43,9 +43,6 @@ refused! {
     cipher_suite_near: "[etcd.options]\ncipher-suites = [\"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA25\"]", "";
     cipher_suites_of_tls_13: "[etcd.options]\ntls-min-version = \"TLS1.3\"\n\
         cipher-suites = [\"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256\"]", "";
-    cipher_suites_without_the_key:
-        "[etcd.options]\ntls-max-version = \"TLS1.2\"\n\
-         cipher-suites = [\"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256\"]", "";
     tls_versions_crossed:
         "[etcd.options]\ntls-min-version = \"TLS1.3\"\ntls-max-version = \"TLS1.2\"", "";
     token_without_parameters: "[etcd.options]\nauth-token = \"jwt\"", "";

@@ -170,12 +170,10 @@ fn search_operands(
     let (mut failed, mut has_directory) = (false, false);
     for operand in operands {
         let path = call.process.absolute(&operand);
-        if operand != "-" && call.world.files.is_directory(&path) {
-            if recursive {
-                add_below(call, options, &operand, &mut files)?;
-                has_directory = true;
-                continue;
-            }
+        if recursive && operand != "-" && call.world.files.is_directory(&path) {
+            add_below(call, options, &operand, &mut files)?;
+            has_directory = true;
+            continue;
         }
         files.push(operand);
     }

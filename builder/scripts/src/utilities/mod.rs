@@ -12,6 +12,7 @@ mod copying;
 mod create;
 mod date;
 mod dd;
+mod ends;
 mod escapes;
 mod find;
 mod getopt;
@@ -74,7 +75,7 @@ const COMMANDS: &[(&str, CommandFn)] = &[
     ("groups", system::groups),
     ("gunzip", gzip::gzip),
     ("gzip", gzip::gzip),
-    ("head", lines::head),
+    ("head", ends::head),
     ("hostname", system::hostname),
     ("install", copying::install),
     ("ionice", running::nice),
@@ -111,7 +112,7 @@ const COMMANDS: &[(&str, CommandFn)] = &[
     ("stat", listing::stat),
     ("sync", output::succeed),
     ("tac", lines::tac),
-    ("tail", lines::tail),
+    ("tail", ends::tail),
     ("tee", lines::tee),
     ("test", test::run),
     ("timeout", running::timeout),

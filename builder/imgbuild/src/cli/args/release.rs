@@ -117,7 +117,7 @@ pub(crate) struct VerifyArgs {
 /// Options that take the shared parts from a release.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct FromReleaseArgs {
-    /// Take the shared layers and boot files from this signed release, instead of building them.
+    /// Take the shared layers from this signed release.
     #[arg(long, value_name = "DIR|URL", requires = "key")]
     pub(crate) from: Option<String>,
 

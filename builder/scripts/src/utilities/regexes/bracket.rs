@@ -1,6 +1,6 @@
 //! Bracket expressions, in the locale C.UTF-8.
 
-use super::{RegexSyntax, SyntaxError};
+use super::syntax::{RegexSyntax, SyntaxError};
 use crate::utilities::escapes::read_awk_escape;
 
 const UNMATCHED: &str = "Unmatched [, [^, [:, [., or [=";

@@ -1,9 +1,11 @@
 //! POSIX regular expressions (regex(7)) with GNU extensions, for grep, sed, awk and expr.
 
 mod bracket;
+mod syntax;
 mod translate;
 
-use crate::{CommandStatus, InterpretError, Invocation};
+pub(crate) use syntax::{RegexSyntax, SyntaxError};
+
 use regex_automata::nfa::thompson::pikevm::PikeVM;
 use regex_automata::{Anchored, Input, MatchKind};
 use std::cell::{OnceCell, RefCell};
@@ -11,53 +13,12 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::rc::Rc;
 
-/// The tools disagree about backslashes and misplaced operators.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum RegexSyntax {
-    Basic,
-    Extended,
-    SedBasic,
-    SedExtended,
-    Awk,
-}
-
 /// The part of a line that a match must cover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum MatchBounds {
     Anywhere,
     Word,
     Line,
-}
-
-/// Why a pattern or a sed script cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum SyntaxError {
-    /// The real tool fails too.
-    #[error("{0}")]
-    Invalid(String),
-    /// The real tool may accept it.
-    #[error("{0}")]
-    Unsupported(String),
-}
-
-impl From<&str> for SyntaxError {
-    fn from(message: &str) -> Self {
-        Self::Invalid(message.to_owned())
-    }
-}
-
-impl SyntaxError {
-    /// Fails the command with `status`, or refuses the script.
-    pub(crate) fn report(
-        self,
-        call: &mut Invocation<'_>,
-        status: CommandStatus,
-    ) -> Result<CommandStatus, InterpretError> {
-        match self {
-            Self::Invalid(message) => call.complain(message).map(|()| status),
-            Self::Unsupported(what) => Err(call.unknown_argument(&what)),
-        }
-    }
 }
 
 #[derive(Clone, Debug)]

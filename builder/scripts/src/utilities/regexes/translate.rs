@@ -1,7 +1,7 @@
 //! Translates a POSIX regular expression to the syntax of the regex crate.
 
 use super::bracket::{push_literal, translate_bracket};
-use super::{RegexSyntax, SyntaxError};
+use super::syntax::{RegexSyntax, SyntaxError};
 use crate::utilities::escapes::read_awk_escape;
 
 /// The item that a repetition would apply to.

@@ -1,8 +1,7 @@
 //! The sed interpreter.
 
-use super::program::{
-    LineAddress, ReplacementPiece, SedAction, SedCommand, SedScript, Substitution,
-};
+use super::program::{LineAddress, SedAction, SedCommand, SedScript, Substitution};
+use super::replacement::expand_replacement;
 use crate::utilities::regexes::{Regex, RegexMatch};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 
@@ -454,44 +453,6 @@ impl<'p> SedInterpreter<'p> {
             .write
             .as_ref()
             .map_or(Ok(()), |file| self.write_to(call, file))
-    }
-}
-
-fn expand_replacement<'g>(
-    pieces: &[ReplacementPiece],
-    group: impl Fn(usize) -> &'g str,
-    to: &mut String,
-) {
-    // The persistent case conversion, and the one for the next character only.
-    let (mut lasting, mut once) = (None, None);
-    for piece in pieces {
-        let text = match piece {
-            ReplacementPiece::Text(text) => text.as_str(),
-            ReplacementPiece::Group(number) => group(*number),
-            ReplacementPiece::Case('E') => {
-                lasting = None;
-                continue;
-            }
-            ReplacementPiece::Case(case @ ('U' | 'L')) => {
-                lasting = Some(*case);
-                continue;
-            }
-            ReplacementPiece::Case(case) => {
-                once = Some(*case);
-                continue;
-            }
-        };
-        for char in text.chars() {
-            let case = once
-                .take()
-                .map(|case: char| case.to_ascii_uppercase())
-                .or(lasting);
-            match case {
-                Some('U') => to.extend(char.to_uppercase()),
-                Some('L') => to.extend(char.to_lowercase()),
-                _ => to.push(char),
-            }
-        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod execute;
 mod parse;
 mod program;
+mod replacement;
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, Follow, InterpretError, Invocation, decode, encode};
