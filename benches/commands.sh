@@ -109,7 +109,7 @@ RUNNING_COMMANDS='status home
 logs home n1 --lines 10
 etcdctl home get key
 snapshot home OUT/data.db
-defrag home
+defrag home --yes
 deploy home --dry-run
 deploy home
 renew home'

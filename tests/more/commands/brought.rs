@@ -28,7 +28,7 @@ impl Owner {
     fn with_ssh() -> Self {
         let dir = scratch();
         let recipe = small_copy(dir.path(), "vm-3node");
-        let key = new_ssh_key(dir.path(), "id");
+        let key = fs_err::read_to_string(new_ssh_key(dir.path(), "id") + ".pub").unwrap();
         replace_in(
             &recipe,
             "[access]\n",

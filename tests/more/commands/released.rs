@@ -96,7 +96,6 @@ fn broken(schema: &str, is_broken: impl Fn(&Field, &Field) -> bool) -> Vec<Strin
         );
         for (path, old) in old {
             match new.get(&path) {
-                None if path.ends_with(".plain_local_listener") => {}
                 Some(new) if !is_broken(&old, new) => {}
                 new => broken.push(format!("{path}: was {old:?}, is {new:?}")),
             }

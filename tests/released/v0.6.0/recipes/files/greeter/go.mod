@@ -1,0 +1,1 @@
+../../../../5ac7da5f/recipes/files/greeter/go.mod
