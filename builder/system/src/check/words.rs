@@ -6,6 +6,8 @@ use super::own::{NodeFiles, ServiceReview};
 use crate::resolve::resolve;
 use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::System;
+use regex::Regex;
+use std::sync::LazyLock;
 
 /// Other places hold data and documents, which may mention anything.
 const SEARCHED: [&str; 4] = ["etc", "opt", "usr/local/bin", "usr/local/sbin"];
@@ -40,6 +42,13 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
 }
 
 fn check_text(own: &NodeFiles<'_>, path: &TreePath, text: &str, review: &mut ServiceReview) {
+    // Each node may have a large tree, in which almost no file has such a word.
+    static CANDIDATE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new("docker |(?:en|wl)(?:[ops][0-9]|x[[:xdigit:]]{12})").expect("a valid pattern")
+    });
+    if !CANDIDATE.is_match(text) {
+        return;
+    }
     let lines = || text.lines().filter(|line| !is_remark(line));
     for (words, plugin) in PLUGINS {
         let has_plugin =
