@@ -276,7 +276,7 @@ impl<'a> ContentResolver<'a> {
             }
             let kind = entry.kind.clone();
             let entry = FileEntry {
-                has_private_key: matches!(&kind, Kind::File(body) if has_key(body.bytes())),
+                has_private_key: entry.has_private_key,
                 path,
                 kind,
                 mode,

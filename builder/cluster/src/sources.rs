@@ -26,6 +26,8 @@ pub struct SourceEntry {
     pub path: Option<TreePath>,
     pub kind: Kind,
     pub is_executable: bool,
+    /// Searched for once, because many nodes may get the file.
+    pub has_private_key: bool,
 }
 
 impl RecipeFiles {

@@ -123,7 +123,12 @@ impl Recipe {
     /// Masks URL credentials, debconf passwords, and variables that look like passwords. Password
     /// hashes and private files stay, but are never serialized.
     pub fn masked(mut self) -> Self {
-        self.vars.mask(false);
+        // A template may look a secret up by a name in `vars`.
+        let names = self.secrets.iter().map(|secret| secret.name.as_str());
+        let names: Vec<String> = names
+            .flat_map(|name| [name.to_owned(), name.replace('-', "_")])
+            .collect();
+        self.vars.mask(false, &names);
         self.image.mirrors.iter_mut().for_each(mask_url);
         for repository in &mut self.repositories {
             mask_url(&mut repository.url);
@@ -135,7 +140,7 @@ impl Recipe {
             mask_url(&mut upload.url);
         }
         for node in &mut self.nodes {
-            node.system.vars.mask(false);
+            node.system.vars.mask(false, &names);
             for artifact in &mut node.system.artifacts {
                 match &mut artifact.source {
                     ArtifactSource::Download(download) => mask_url(&mut download.url),

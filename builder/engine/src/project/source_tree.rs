@@ -5,6 +5,7 @@
 
 use imgbuild_base::{AnyError, Body, ByteSize, Failure, Kind, TreePath, input};
 use imgbuild_cluster::SourceEntry;
+use imgbuild_recipe::content::has_key;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -82,6 +83,7 @@ impl TreeReader<'_> {
         let has_bit = path.is_some() && metadata.permissions().mode() & 0o100 != 0;
         self.entries.push(SourceEntry {
             path: path.clone(),
+            has_private_key: matches!(&kind, Kind::File(body) if has_key(body.bytes())),
             kind,
             is_executable: metadata.is_dir() || (metadata.is_file() && has_bit),
         });

@@ -35,10 +35,11 @@ impl Vars {
         self.0.iter().map(|(name, value)| (name.as_str(), value))
     }
 
-    /// Hides the strings at and below names that suggest a password, and keeps the structure.
-    pub(crate) fn mask(&mut self, is_secret: bool) {
+    /// Hides the strings at and below names that suggest a password, and keeps the structure. Those in
+    /// `kept` stay.
+    pub(crate) fn mask(&mut self, is_secret: bool, kept: &[String]) {
         for (name, value) in &mut self.0 {
-            value.mask(is_secret || suggests_secret(name));
+            value.mask(is_secret || suggests_secret(name), kept);
         }
     }
 
@@ -60,11 +61,11 @@ impl Vars {
 }
 
 impl Var {
-    fn mask(&mut self, is_secret: bool) {
+    fn mask(&mut self, is_secret: bool, kept: &[String]) {
         match self {
-            Self::Text(text) if is_secret => HIDDEN.clone_into(text),
-            Self::List(items) => items.iter_mut().for_each(|item| item.mask(is_secret)),
-            Self::Table(vars) => vars.mask(is_secret),
+            Self::Text(text) if is_secret && !kept.contains(text) => HIDDEN.clone_into(text),
+            Self::List(items) => items.iter_mut().for_each(|item| item.mask(is_secret, kept)),
+            Self::Table(vars) => vars.mask(is_secret, kept),
             Self::Text(_) | Self::Flag(_) | Self::Integer(_) | Self::Float(_) => {}
         }
     }

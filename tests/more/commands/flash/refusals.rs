@@ -114,10 +114,15 @@ fn identifies_files_that_are_not_raw_images() {
     ] {
         let mut flash = imgbuild();
         flash.args(["flash", "--yes", "--image", &file]).arg(&card);
-        for command in [&mut flash, imgbuild().args(["inspect", &file])] {
-            let output = must_fail(command, 6);
-            assert_says(&output, &[&file, says[0], says[1]]);
-        }
+        assert_says(&must_fail(&mut flash, 6), &[&file, says[0], says[1]]);
+        // `inspect` reads qcow2, and finds this one empty.
+        let says = if says[0] == "qcow2" {
+            ["does not contain", "no MBR"]
+        } else {
+            says
+        };
+        let output = must_fail(imgbuild().args(["inspect", &file]), 6);
+        assert_says(&output, &[&file, says[0], says[1]]);
     }
     // Files without partitions and truncated images are rejected too.
     tool(
