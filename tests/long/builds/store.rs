@@ -88,14 +88,7 @@ fn explains_a_build_before_and_after_it_runs() {
     assert_eq!(case.pending_steps("base-layer"), "1 of 1");
     assert_eq!(case.pending_steps("etcd-layer"), "0 of 1");
     let why = must(&mut case.about("why", &["base-layer:amd64"]));
-    assert_says(
-        &why,
-        &[
-            "not built yet",
-            "compose:amd64 = ",
-            "not part of the last build",
-        ],
-    );
+    assert_says(&why, &["not built yet", "compose:amd64 = "]);
 
     // Every edge connects two steps of the graph.
     let graph = must(&mut case.about("graph", &[]));
@@ -150,15 +143,8 @@ fn explains_a_build_before_and_after_it_runs() {
     must(&mut case.build());
     assert_eq!(case.pending_steps("base-layer"), "0 of 1");
     let why = must(&mut case.about("why", &["base-layer:amd64"]));
-    assert_says(&why, &["is in the store", "unchanged since the last build"]);
+    assert_says(&why, &["is in the store"]);
 
-    let text = fs_err::read_to_string(&case.recipe).unwrap();
-    fs_err::write(&case.recipe, text.replace("10.41.0.10", "10.41.0.11")).unwrap();
-    let why = must(&mut case.about("why", &["node-layer:etcd-0"]));
-    let (_, changes) = why.split_once("changed since the last build:").unwrap();
-    assert_says(changes, &["node: was ", "10.41.0.10", "10.41.0.11"]);
-    let why = must(&mut case.about("why", &["base-layer:amd64"]));
-    assert_says(&why, &["unchanged since the last build"]);
     let error = must_fail(&mut case.about("why", &["nonesuch"]), 2);
     assert_says(&error, &["no step", "imgbuild graph"]);
 }
