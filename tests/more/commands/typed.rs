@@ -124,6 +124,10 @@ fn skipped_blocks_have_a_valid_reason() {
             .iter()
             .map(|file| fs_err::read_to_string(file).unwrap())
             .collect();
+        // Such a test takes the block itself.
+        if place.starts_with("README.md") && tests.contains("find_block(README") {
+            continue;
+        }
         let words: BTreeSet<&str> = tests
             .split(|c: char| !c.is_alphanumeric() && !"-.".contains(c))
             .collect();
