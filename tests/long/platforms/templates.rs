@@ -1,6 +1,6 @@
 //! Clones of a release's template, which take their node layers from configuration disks.
 
-use crate::support::fixtures::inputs::{recipe_copy, replace_in};
+use crate::support::fixtures::inputs::{keep_few_modules, recipe_copy, replace_in};
 use crate::support::program::bash::bash_in;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -56,11 +56,8 @@ fn clones_form_a_cluster_reboot_without_their_disks_and_take_a_deploy() {
     let (scratch, work) = (scratch(), scratch());
     let dir = scratch.path();
     let recipe = recipe_copy(dir, "vm-3node");
-    replace_in(
-        &recipe,
-        "[image]\n",
-        "[image]\nformats = [\"qcow2\"]\nkernel_modules = \"needed\"\n",
-    );
+    replace_in(&recipe, "[image]\n", "[image]\nformats = [\"qcow2\"]\n");
+    keep_few_modules(&recipe);
     let run = |script: &str| must(&mut bash_in(dir, script));
     run("minisign -G -W -p key.pub -s key.sec
         imgbuild release vm-3node.toml --sign-key key.sec --out release
