@@ -79,7 +79,7 @@ pub struct ImageRecord {
     pub secret: bool,
     /// The uncompressed disk.
     pub disk: DiskRecord,
-    /// The same disk for hypervisors and clouds, by the name of the format.
+    /// Copies of this disk for hypervisors and clouds, by the name of the format.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub templates: BTreeMap<String, FileRecord>,
 }

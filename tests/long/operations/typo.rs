@@ -1,4 +1,4 @@
-//! What an owner sees after deploying a service with a typo.
+//! Deploys a service with a typo, and then its correction.
 
 use crate::support::fixtures::inputs::{assert_says, replace_in};
 use crate::support::nodes::small_members::SmallMembers;

@@ -71,7 +71,7 @@ impl FileState {
     }
 }
 
-/// What may be shown of a node's files in both states. It is composed on first use.
+/// A node's masked layers in both states, each composed on first use.
 pub(super) struct MaskedPair<'a> {
     states: [&'a Preview<'a>; 2],
     nodes: [&'a Node; 2],
