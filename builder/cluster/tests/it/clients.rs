@@ -155,10 +155,10 @@ fn admin_bundle_matches_the_node_roles() {
     let inventory = text(&bundle, "inventory.yml");
     let (members, clients) = inventory.split_once("\nclients:\n").unwrap();
     assert!(
-        members.contains("n2:") && !members.contains("watch:"),
+        members.contains("\"n2\":") && !members.contains("watch"),
         "{inventory}"
     );
-    assert!(clients.contains("watch:"), "{inventory}");
+    assert!(clients.contains("\"watch\":"), "{inventory}");
     let env = text(&bundle, "env");
     assert!(!env.contains("10.0.2.20"), "{env}");
 }

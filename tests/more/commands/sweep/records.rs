@@ -42,7 +42,8 @@ fn record_never_hides_a_new_file_of_the_image() {
     node.write("/opt/image/dir/old", "");
     for image in ["a", "a", "b", "b", "a"] {
         node.sh(&format!(
-            "cd /opt/image; echo {image} | tee program shared conffile"
+            "cd /opt/image; echo {image} | tee program shared conffile; \
+             cp -aT . /run/initramfs/layers/base/etc/app"
         ));
         boot(&node, 1);
         assert_eq!(
@@ -50,6 +51,17 @@ fn record_never_hides_a_new_file_of_the_image() {
             format!("700\n{image}\n{image}\nadded\na\nedited\nrecipe\n")
         );
     }
+}
+
+#[test]
+fn file_that_is_made_at_each_boot_does_not_outdate_a_record() {
+    let node = node_with("true", "echo mine >generated; echo ran >>/var/runs");
+    for content in ["first", "second"] {
+        node.sh(&format!(
+            "set -e; {BOOT}; echo {content} >/etc/app/generated; {SET_UP}"
+        ));
+    }
+    assert_eq!(node.read("/var/runs"), "ran\n");
 }
 
 #[test]
