@@ -45,9 +45,7 @@ pub(crate) fn add(
                 }
             }
             match kind {
-                Kind::File(body) => {
-                    layer.add_file(path.as_str(), mode, owner, body.bytes().clone())?;
-                }
+                Kind::File(body) => layer.add_body(path, mode, owner, body)?,
                 Kind::Symlink(target) => layer.add_link(path.as_str(), &target)?,
                 Kind::Directory if !layer.contains(&path) => {
                     layer.add_directory(path.as_str(), mode, owner)?;

@@ -1,5 +1,5 @@
 use crate::ComposeNodeError;
-use imgbuild_base::{Entry, Epoch, Kind, Meta, Tree, TreePath};
+use imgbuild_base::{Body, Entry, Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Certificate, PrivateText};
 use std::collections::BTreeSet;
 
@@ -79,8 +79,19 @@ impl LayerTree {
         owner: Owner,
         text: impl Into<bytes::Bytes>,
     ) -> Result<(), ComposeNodeError> {
-        let (path, meta, text) = (TreePath::new(path)?, self.meta(mode, owner), text.into());
-        self.add_new(|tree| tree.put_file(path, meta, text))
+        self.add_body(TreePath::new(path)?, mode, owner, Body::new(text))
+    }
+
+    /// Adds a file whose digest is known.
+    pub(crate) fn add_body(
+        &mut self,
+        path: TreePath,
+        mode: u16,
+        owner: Owner,
+        body: Body,
+    ) -> Result<(), ComposeNodeError> {
+        let (meta, kind) = (self.meta(mode, owner), Kind::File(body));
+        self.add_new(|tree| tree.put(path, Entry { meta, kind }))
     }
 
     /// Adds a world-readable file owned by root.

@@ -82,6 +82,7 @@ drwxr-xr-x usr/local/lib/imgbuild/
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-snapshot-schedule
 -rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.conf
 drwxr-xr-x usr/local/lib/imgbuild/etcd-snapshot.d/
+-rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/budget.conf
 -rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/compare
 -rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/names
 -rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/space

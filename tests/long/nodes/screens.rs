@@ -7,20 +7,16 @@ use crate::support::{any_image, boot_offset, build, must, scratch};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Builds the `hybrid` recipe with `change` appended and returns the disk, enlarged to fit the
-/// state partition.
+/// Builds the `hybrid` recipe with `change` appended and returns the disk.
 fn disk(dir: &Path, change: &str) -> PathBuf {
     let recipe = own_recipe(dir, "hybrid");
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, text + change).unwrap();
-    let disk = any_image(&build(recipe.to_str().unwrap(), &dir.join("out")));
-    let file = fs_err::OpenOptions::new().write(true).open(&disk).unwrap();
-    file.set_len(1 << 30).unwrap();
-    disk
+    any_image(&build(recipe.to_str().unwrap(), &dir.join("out")))
 }
 
-/// Without its layer, the node reports what is missing. Once the layer is copied to its disk, the
-/// screen shows that it is healthy. Pressing Enter opens the console configured in the recipe.
+/// With two node layers, the node reports why it cannot start. Once one is deleted, the screen shows
+/// that it is healthy. Pressing Enter opens the console configured in the recipe.
 #[test]
 fn screen_shows_node_status() {
     let _turn = boot_slots::machine();

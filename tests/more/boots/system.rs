@@ -189,7 +189,12 @@ fn recipe_settings_apply_to_the_running_node() {
     assert_keys_unreadable(&mut console);
 
     // The console session has not affected the system's state.
-    assert_eq!(console.run("systemctl is-system-running"), "running");
+    let failed = console.run("systemctl --failed --no-legend --no-pager");
+    assert_eq!(
+        console.run("systemctl is-system-running"),
+        "running",
+        "{failed}"
+    );
 
     // With single bits flipped in a layer, the kernel must report errors rather than return wrong
     // data. Stop the report service first, or it would interleave those errors with the shell's

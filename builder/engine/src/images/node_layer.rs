@@ -79,7 +79,14 @@ pub(crate) fn compose(
     below: &LowerLayers,
     events: &Events,
 ) -> Result<Tree, NodeLayerError> {
-    let attempt = |secrets| compose_with(project, composer, node, outlines, below, secrets, events);
+    let attempt = |secrets| {
+        let (warnings, tree) =
+            compose_unchecked(project, composer, node, outlines.all, below, secrets)?;
+        for warning in [warnings, check_layer(project, node, outlines, &tree)?].concat() {
+            events.warn_once(warning);
+        }
+        Ok(tree)
+    };
     attempt(SecretRendering::Revealed).map_err(|error| match error {
         // These do not quote the rendered text.
         NodeLayerError::Compose(ComposeNodeError::Render(_) | ComposeNodeError::SecretFile(..))
@@ -119,16 +126,15 @@ pub(crate) fn underline_compose_error(
     mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
 }
 
-pub(super) fn compose_with(
+/// Returns the warnings about the recipe's files, and the layer.
+pub(super) fn compose_unchecked(
     project: &Project,
     composer: &Composer<'_>,
     node: &Node,
-    outlines: LowerOutlines<'_>,
+    outline: &Tree,
     below: &LowerLayers,
     secrets: SecretRendering,
-    events: &Events,
-) -> Result<Tree, NodeLayerError> {
-    let outline = outlines.all;
+) -> Result<(Vec<String>, Tree), NodeLayerError> {
     let composed = |below: &LowerLayers| {
         composer
             .build_node_layer_with(node, below, secrets)
@@ -136,7 +142,7 @@ pub(super) fn compose_with(
             .map_err(|error| underline_compose_error(project, node, error))
     };
     let accounts = composer.sysusers_lines(node, below)?;
-    let (mut warnings, mut tree) = if accounts.trim().is_empty() {
+    let (warnings, mut tree) = if accounts.trim().is_empty() {
         composed(below)?
     } else {
         let made = with_accounts(outline, &accounts, &node.system.pinned_ids)
@@ -156,13 +162,24 @@ pub(super) fn compose_with(
         (warnings, tree)
     };
     run_triggers(outline, &mut tree, node.machine().arch)?;
+    Ok((warnings, tree))
+}
+
+/// Checks that the units and files of a node layer can work, and returns the warnings.
+fn check_layer(
+    project: &Project,
+    node: &Node,
+    outlines: LowerOutlines<'_>,
+    tree: &Tree,
+) -> Result<Vec<String>, NodeLayerError> {
     let bin_dir = node.etcd_binaries().map(|(_, bin_dir)| bin_dir);
     let programs: Vec<TreePath> = bin_dir
         .into_iter()
         .flat_map(|bin_dir| PROGRAMS.map(|name| bin_dir.join(name)))
         .collect::<Result<_, _>>()
         .map_err(StepError::Path)?;
-    let own = check::NodeFiles::new(outline, &programs, &tree);
+    let own = check::NodeFiles::new(outlines.all, &programs, tree);
+    let mut warnings = Vec::new();
     // The recipe can only be at fault if it defines files or units.
     let system = &node.system;
     if !system.files.is_empty() || !system.units.is_empty() {
@@ -176,11 +193,9 @@ pub(super) fn compose_with(
         warnings.extend(remarks.map(|it| format!("{}; {}", it.problem, it.instead)));
     }
     own.check(outlines.base)?;
-    for warning in warnings.into_iter().chain(own.warnings()) {
-        events.warn_once(warning);
-    }
-    imgbuild_cluster::check_clock(&tree, node)?;
-    Ok(tree)
+    imgbuild_cluster::check_clock(tree, node)?;
+    warnings.extend(own.warnings());
+    Ok(warnings)
 }
 
 /// Packs `tree` into a squashfs layer file called `name`.

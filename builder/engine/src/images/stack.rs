@@ -211,26 +211,17 @@ impl LayerStack {
     }
 
     /// Composes the node layer and the public files, with placeholders for the secrets in templates.
+    /// It is only for showing, so its services are not checked.
     pub(crate) fn masked_node_layer(
         &self,
         project: &Project,
         composer: &Composer<'_>,
         node: &Node,
     ) -> Result<Tree, NodeLayerError> {
-        let outlines = LowerOutlines {
-            base: &self.base,
-            all: &self.outline,
-        };
-        let (secrets, events) = (SecretRendering::Masked, &Events::none());
-        node_layer::compose_with(
-            project,
-            composer,
-            node,
-            outlines,
-            &self.below,
-            secrets,
-            events,
-        )
+        let (outline, secrets) = (&self.outline, SecretRendering::Masked);
+        let composed =
+            node_layer::compose_unchecked(project, composer, node, outline, &self.below, secrets);
+        composed.map(|(_, tree)| tree)
     }
 
     fn artifact_at(&self, path: &TreePath) -> Option<&ArtifactName> {

@@ -13,6 +13,7 @@ pub use stand_ins::list_unreadable;
 
 use crate::graph::StepView;
 use crate::images::assembly::Assembly;
+use crate::images::node_layer::NodeLayerError;
 use crate::images::shared_disk::SharedDisk;
 use crate::project::Project;
 use crate::project::request::BuildRequest;
@@ -112,7 +113,9 @@ impl Preview<'_> {
             (self.source.stand_ins).composer(request, project, &secret, request.sources())?;
         match stack.node_layer(project, &composer, node, &|_| None) {
             // A template may parse a secret, and then fails on its stand-in.
-            Err(_) if composer.uses_secrets(node) => {
+            Err(NodeLayerError::Compose(_) | NodeLayerError::RejectedSecret(_))
+                if composer.uses_secrets(node) =>
+            {
                 Ok(stack.masked_node_layer(project, &composer, node)?)
             }
             layer => Ok(layer?),

@@ -185,5 +185,7 @@ fn has_other_reader(own: &NodeFiles<'_>, services: &[(String, UnitFile)], path: 
             .any(|line| mentions_path(line, path))
     };
     services.iter().any(|(_, service)| names_it(service))
-        || (own.text_files()).any(|(_, text)| text.starts_with("#!") && mentions_path(text, path))
+        || own
+            .text_files(|_| true)
+            .any(|(_, text)| text.starts_with("#!") && mentions_path(text, path))
 }

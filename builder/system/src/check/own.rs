@@ -23,10 +23,14 @@ impl<'a> NodeFiles<'a> {
         Self { whole, layer }
     }
 
-    /// Iterates over the text files of the node layer.
-    pub(super) fn text_files(&self) -> impl Iterator<Item = (&'a TreePath, &'a str)> {
+    /// Iterates over the text files of the node layer whose path `is_wanted`. The others are not read.
+    pub(super) fn text_files(
+        &self,
+        is_wanted: impl Fn(&TreePath) -> bool,
+    ) -> impl Iterator<Item = (&'a TreePath, &'a str)> {
         self.layer
             .iter()
+            .filter(move |(path, _)| is_wanted(path))
             .filter_map(|(path, entry)| match &entry.kind {
                 Kind::File(body) => Some((path, std::str::from_utf8(body.bytes()).ok()?)),
                 _ => None,

@@ -45,7 +45,7 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
         }
     }
     let managers: Vec<Quadlets> = managers.into_iter().map(|(_, all)| all).collect();
-    for (path, text) in own.text_files().filter(|(path, _)| is_for_podman(path)) {
+    for (path, text) in own.text_files(is_for_podman) {
         if let Some(instead) = unread_file_hint(own, path, text, &managers) {
             review.add_warning(path, format!("/{path} will not take effect"), instead);
         }
@@ -213,10 +213,8 @@ impl GeneratedService<'_> {
         } = self;
         let stem = unit.trim_end_matches("service");
         let is_used = || {
-            own.text_files()
-                .filter(|(other, _)| *other != path)
-                // imgbuild's own records name every unit.
-                .filter(|(other, _)| !other.as_str().starts_with("usr/lib/imgbuild/"))
+            // imgbuild's own records name every unit.
+            own.text_files(|other| other != path && !other.is_within("usr/lib/imgbuild"))
                 .any(|(other, text)| {
                     let activates = matches!(
                         other.name().strip_prefix(stem),

@@ -19,10 +19,8 @@ const USER_DIRS: [&str; 4] = [
 ];
 
 pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceReview) {
-    for (path, text) in own.text_files() {
-        if path.as_str().contains("/systemd/") {
-            check_lines(path, text, review);
-        }
+    for (path, text) in own.text_files(|path| path.as_str().contains("/systemd/")) {
+        check_lines(path, text, review);
     }
     let is_own = |unit: &str| system.units.iter().any(|it| it.name.as_str() == unit);
     for (link, unit) in units::enabled_links(own.layer) {

@@ -34,10 +34,10 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
     let is_of_recipe = |path: &TreePath| {
         system.files.iter().any(|file| file.covers(path)) || units.iter().any(|it| it.0 == *path)
     };
-    for (path, text) in own.text_files() {
-        if SEARCHED.iter().any(|dir| path.is_within(dir)) && is_of_recipe(path) {
-            check_text(own, path, text, review);
-        }
+    let is_searched =
+        |path: &TreePath| SEARCHED.iter().any(|dir| path.is_within(dir)) && is_of_recipe(path);
+    for (path, text) in own.text_files(is_searched) {
+        check_text(own, path, text, review);
     }
 }
 
@@ -46,7 +46,11 @@ fn check_text(own: &NodeFiles<'_>, path: &TreePath, text: &str, review: &mut Ser
     static CANDIDATE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new("docker |(?:en|wl)(?:[ops][0-9]|x[[:xdigit:]]{12})").expect("a valid pattern")
     });
-    if !CANDIDATE.is_match(text) {
+    let starts_word = |start: usize| !text[..start].ends_with(|c: char| c.is_ascii_alphanumeric());
+    if !CANDIDATE
+        .find_iter(text)
+        .any(|found| starts_word(found.start()))
+    {
         return;
     }
     let lines = || text.lines().filter(|line| !is_remark(line));
@@ -97,11 +101,11 @@ fn is_assigned(own: &NodeFiles<'_>, name: &str) -> bool {
         format!("AlternativeName={name}"),
         format!("NAME=\"{name}\""),
     ];
-    own.text_files()
-        .filter(|(path, _)| {
-            let mut endings = [".link", ".netdev", ".rules"].into_iter();
-            endings.any(|ending| path.name().ends_with(ending))
-        })
+    let may_assign = |path: &TreePath| {
+        let mut endings = [".link", ".netdev", ".rules"].into_iter();
+        endings.any(|ending| path.name().ends_with(ending))
+    };
+    own.text_files(may_assign)
         .flat_map(|(_, text)| text.split([' ', ',', '\n']))
         .any(|word| settings.iter().any(|setting| setting == word))
 }
