@@ -95,6 +95,9 @@ secret fingerprint home
 release home --sign-key key.sec --format qcow2
 verify releases/home --key key.pub
 build home --format config-disk --from releases/home --key key.pub --out OUT
+build home --format layers --cache CACHE --cache-push --cache-sign-key key.sec
+cache du --cache CACHE
+cache verify --cache CACHE --cache-key key.pub
 fleet plan .
 store du
 store gc --dry-run
@@ -112,14 +115,16 @@ snapshot home OUT/data.db
 defrag home --yes
 deploy home --dry-run
 deploy home
-renew home'
+renew home
+restore home --from-survivor --confirm home-run
+reboot home --yes'
 
 new_out() { rm -rf OUT && mkdir OUT; }
 
 time_lines() { # LINES
   local words
   while read -ra words -u 3; do
-    best new_out "$imgbuild" "${words[@]}"
+    best new_out "$imgbuild" "${words[@]/#CACHE/$PWD/cache}"
     printf '  %-78s %6.2f s\n' "${words[*]}" "$wall"
   done 3<<<"$1"
 }
@@ -129,6 +134,7 @@ time_cluster() { # NODES LINE...
   write_cluster staging "$@"
   minisign -G -W -p key.pub -s key.sec >/dev/null
   truncate -s 4G card
+  mkdir cache
   timed "$imgbuild" build home --format qcow2
   time_lines "$COMMANDS"
 }
