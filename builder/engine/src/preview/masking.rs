@@ -40,7 +40,11 @@ impl MaskedLayer {
     ) -> Result<Self, AnyError> {
         let mut project = request.project.clone();
         project.recipe = project.recipe.masked();
-        let node = project.recipe.nodes.iter().find(|it| it.name == node.name);
+        let node = project
+            .recipe
+            .nodes
+            .iter()
+            .find(|masked| masked.name == node.name);
         let node = node.ok_or_else(|| Failure::Other.error("the node is not in the recipe"))?;
         let compose = |variant: u8| {
             let mut sources = request.sources().clone().with_render_cache();

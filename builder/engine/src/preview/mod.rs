@@ -68,10 +68,14 @@ impl PreviewRequest {
             .etcd_binaries()
             .and_then(|(source, _)| source.version());
         let is_own = |(label, _): &(String, String)| {
-            let mut names = node.system.artifacts.iter().map(|it| it.name.as_str());
+            let mut names = node
+                .system
+                .artifacts
+                .iter()
+                .map(|artifact| artifact.name.as_str());
             names.any(|name| label.split(' ').any(|word| word == name))
         };
-        (packages.map(|it| (it.name.to_string(), it.version.to_string())))
+        (packages.map(|package| (package.name.to_string(), package.version.to_string())))
             .chain(etcd.map(|version| ("etcd".to_owned(), version.to_string())))
             .chain(lock.content.versions().into_iter().filter(is_own))
             .collect()
