@@ -36,7 +36,10 @@ pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
 /// Fails with [`io::ErrorKind::FileTooLarge`] beyond `limit`, and for a Git LFS pointer.
 pub fn read_at_most(path: &Path, limit: ByteSize) -> io::Result<Vec<u8>> {
     static PIPES: Mutex<BTreeMap<PathBuf, Vec<u8>>> = Mutex::new(BTreeMap::new());
-    if !path.metadata().is_ok_and(|it| it.file_type().is_fifo()) {
+    if !path
+        .metadata()
+        .is_ok_and(|metadata| metadata.file_type().is_fifo())
+    {
         return open_and_read(path, limit);
     }
     let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);

@@ -303,7 +303,7 @@ impl RecipeFiles {
         let of_commands = recipe.nodes.iter().flat_map(move |node| {
             let contents = masked(Scope::Node(node));
             node.commands()
-                .filter_map(move |it| contents.render_command(it).err())
+                .filter_map(move |command| contents.render_command(command).err())
         });
         (of_nodes.chain(of_admin).filter_map(Result::err)).chain(of_commands)
     }

@@ -33,17 +33,22 @@ pub fn explain_package(
     let plan = request.plan()?;
     let mut all = Vec::new();
     for (machine, debian) in request.lock.machines() {
-        let Some(package) = debian.packages.iter().find(|it| it.name.as_str() == name) else {
+        let Some(package) = debian
+            .packages
+            .iter()
+            .find(|package| package.name.as_str() == name)
+        else {
             continue;
         };
         let mut packages =
             unpack_packages(&plan, machine.arch, &request.resources, &request.events)?;
         packages.retain(|(locked, _)| debian.packages.contains(locked));
-        let controls: Vec<&Stanza> = packages.iter().map(|(_, it)| it.control()).collect();
+        let controls: Vec<&Stanza> = packages.iter().map(|(_, deb)| deb.control()).collect();
         let dependents = find_dependents(&controls);
         let bases = request.project.recipe.nodes_on(machine).bases();
-        let is_named =
-            |name: &str| (bases.iter().flat_map(|it| &it.packages)).any(|it| it.as_str() == name);
+        let is_named = |name: &str| {
+            (bases.iter().flat_map(|base| &base.packages)).any(|package| package.as_str() == name)
+        };
         let is_root = |name: &str| !dependents.contains_key(name);
         let from_recipe = find_chain(&dependents, name, is_named);
         all.push(PackageReasons {
@@ -68,8 +73,10 @@ fn find_dependents(controls: &[&Stanza]) -> Dependents {
         let lists = fields
             .iter()
             .filter_map(|field| parse_list(control.get(field)?).ok());
-        let names = lists.flatten().flat_map(|it| it.alternatives().to_vec());
-        names.map(|it| it.name.to_string()).collect()
+        let names = lists
+            .flatten()
+            .flat_map(|dependency| dependency.alternatives().to_vec());
+        names.map(|relation| relation.name.to_string()).collect()
     };
     let name = |control: &Stanza| control.get("Package").unwrap_or_default().to_owned();
     let offers: Vec<_> = (controls.iter())
@@ -104,8 +111,8 @@ fn find_chain(
             return Some(chain.into_iter().map(str::to_owned).collect());
         }
         let above = dependents.get(chain[0]).into_iter().flatten();
-        let new = above.filter(|it| seen.insert(it));
-        open.extend(new.map(|it| [&[it.as_str()], &chain[..]].concat()));
+        let new = above.filter(|parent| seen.insert(parent));
+        open.extend(new.map(|parent| [&[parent.as_str()], &chain[..]].concat()));
     }
     None
 }

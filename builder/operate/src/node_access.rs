@@ -63,7 +63,11 @@ impl<'a> NodeAccess<'a> {
         let hint = "pass it with --secret FILE. Without it, use ssh directly, with the host keys in a \
                     build's admin/ssh_known_hosts";
         let cluster = ClusterKeys::read(project, out, secret, hint, events)?;
-        let is_running = |node: &&Node| addresses.node_names().any(|it| it == node.name.as_str());
+        let is_running = |node: &&Node| {
+            addresses
+                .node_names()
+                .any(|name| name == node.name.as_str())
+        };
         let access = |node: &'a Node| {
             Ok(Self {
                 node,

@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn large_tree_does_not_hide_its_neighbours() {
         let tree: Vec<String> = (0..900)
-            .map(|it| format!("etc/app/www/{}/{it}", it % 90))
+            .map(|number| format!("etc/app/www/{}/{number}", number % 90))
             .collect();
         let mut paths = vec!["kernel", "etc/app/app.conf"];
         paths.extend(tree.iter().map(String::as_str));

@@ -173,10 +173,11 @@ impl RecipeErrors {
     /// Formats the errors without excerpts, if one is in a file with lines that are too long for them.
     pub fn format_if_too_wide(&self) -> Option<String> {
         const WIDEST: usize = 10_000;
-        let files = self.mistakes.iter().flat_map(|it| {
-            it.file
+        let files = self.mistakes.iter().flat_map(|mistake| {
+            mistake
+                .file
                 .iter()
-                .chain(it.elsewhere.as_ref().map(|it| &it.file))
+                .chain(mistake.elsewhere.as_ref().map(|place| &place.file))
         });
         let mut lines = files
             .chain([&self.source])
@@ -185,7 +186,7 @@ impl RecipeErrors {
             let file = mistake.file.as_ref().unwrap_or(&self.source);
             let before = file.inner().get(..mistake.span.start).unwrap_or_default();
             let line = before.matches('\n').count() + 1;
-            let column = before.chars().rev().take_while(|it| *it != '\n').count() + 1;
+            let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
             let help = mistake.help.iter().map(|help| format!("\n  help: {help}"));
             format!(
                 "\n{}:{line}:{column}: {mistake}{}",

@@ -228,7 +228,7 @@ fn no_secret_appears_in_any_form() {
     );
     let outputs = lines.iter().map(|line| run(&mut checkout.imgbuild(line)));
     let outputs: Vec<String> = outputs
-        .map(|it| String::from_utf8([it.stdout, it.stderr].concat()).unwrap())
+        .map(|output| String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
         .collect();
     assert_says(
         &outputs[1],
@@ -260,7 +260,7 @@ fn unpack_node(checkout: &Checkout) -> BTreeMap<String, String> {
     let is_changing = |layer: &&PathBuf| {
         ["/20-", "/15-files"]
             .iter()
-            .any(|it| layer.to_str().unwrap().contains(it))
+            .any(|prefix| layer.to_str().unwrap().contains(prefix))
     };
     for layer in files_below(&checkout.path("out/layers"))
         .iter()
@@ -320,7 +320,7 @@ fn changed_paths_equal_those_of_the_unpacked_layers() {
         let after = unpack_node(&checkout);
         let paths = before.keys().chain(after.keys()).map(String::as_str);
         let expected: BTreeSet<&str> = paths
-            .filter(|it| before.get(*it) != after.get(*it))
+            .filter(|path| before.get(*path) != after.get(*path))
             .collect();
         let diff = checkout.diff_json();
         let files = diff["nodes"][1]["files"].as_array().unwrap().iter();

@@ -174,7 +174,7 @@ fn only_the_needed_files_are_fetched_and_only_once() {
     ];
     let asked = server.asked();
     assert!(
-        asked.iter().any(|it| it.contains("layers/00-base")),
+        asked.iter().any(|path| path.contains("layers/00-base")),
         "{asked:?}"
     );
     for path in &asked {
@@ -219,7 +219,9 @@ fn one_changed_bit_in_any_used_file_leaves_the_card_untouched() {
         files_below(&release.join("results")),
     ]
     .concat();
-    used.extend(["SHA256SUMS", "SHA256SUMS.minisig", "manifest.json"].map(|it| release.join(it)));
+    used.extend(
+        ["SHA256SUMS", "SHA256SUMS.minisig", "manifest.json"].map(|name| release.join(name)),
+    );
     for file in used {
         let (home, at) = (scratch(), fs_err::metadata(&file).unwrap().len() / 2);
         flip_bit(&file, at);

@@ -86,7 +86,7 @@ fn note_answers_of_node_scripts(project: &Project, events: &Events) {
         let owners = || {
             base.debconf
                 .keys()
-                .filter_map(|it| it.as_str().split('/').next())
+                .filter_map(|question| question.as_str().split('/').next())
         };
         let asking = base.node_scripts.iter().map(|package| package.as_str());
         packages.extend(asking.filter(|name| owners().any(|owner| name.starts_with(owner))));
@@ -168,7 +168,7 @@ impl NewLock {
                 untested: options
                     .promotion
                     .iter()
-                    .flat_map(|it| it.list_untested(&new))
+                    .flat_map(|promotion| promotion.list_untested(&new))
                     .collect(),
                 is_first: old.is_none(),
             },
@@ -248,7 +248,7 @@ impl Locker<'_> {
             Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
         let promotion = options.promotion.as_ref();
         let promoted = promotion
-            .map(|it| it.merge_pins(&project.recipe, old))
+            .map(|promotion| promotion.merge_pins(&project.recipe, old))
             .transpose()?;
         let pins = promoted.as_ref().or(old);
         if let Some(pins) = pins {

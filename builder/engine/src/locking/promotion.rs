@@ -39,7 +39,8 @@ impl Promotion {
             let content = lock.content.clone();
             let is_same_arch = lock.first_machine().arch == recipe.image.machine.arch;
             let images = content.images.into_iter();
-            (pins.content.images).extend(images.filter(|it| is_same_arch || it.arch.is_some()));
+            (pins.content.images)
+                .extend(images.filter(|image| is_same_arch || image.arch.is_some()));
             pins.content.downloads.extend(content.downloads);
             pins.content.programs.extend(content.programs);
         }
@@ -51,12 +52,12 @@ impl Promotion {
         let tested: Vec<_> = self.tested.machines().collect();
         let problem = if !tested
             .iter()
-            .any(|(_, it)| it.suites.iter().any(|it| it.as_str() == suite))
+            .any(|(_, debian)| debian.suites.iter().any(|name| name.as_str() == suite))
         {
             format!("{name} does not run Debian {suite}")
         } else if !tested
             .iter()
-            .any(|(it, _)| recipe.archs().contains(&it.arch))
+            .any(|(machine, _)| recipe.archs().contains(&machine.arch))
         {
             format!("{name} has no node of this recipe's architecture")
         } else {
@@ -70,7 +71,8 @@ impl Promotion {
 
     fn merge_packages(&self, recipe: &Recipe, machine: Machine, own: Option<&Lock>) -> Debian {
         let policy = PackagePolicy::new(&UpdatePolicy::Keep, recipe, machine);
-        let is_held = |it: &LockedPackage| own.is_some() && policy.holds_back(it.name.as_str());
+        let is_held =
+            |package: &LockedPackage| own.is_some() && policy.holds_back(package.name.as_str());
         let mut chosen = list_usable(&self.tested, recipe, machine);
         chosen.retain(|(package, _)| !is_held(package));
         let names: BTreeSet<_> = chosen.iter().map(|(package, _)| &package.name).collect();
@@ -79,7 +81,7 @@ impl Promotion {
             .unwrap_or_default();
         let others = others
             .into_iter()
-            .filter(|(it, _)| !names.contains(&it.name));
+            .filter(|(package, _)| !names.contains(&package.name));
         let mut merged = Debian {
             packages: Vec::new(),
             earlier_snapshots: BTreeMap::new(),
@@ -121,13 +123,13 @@ impl Promotion {
             let name = change.what.split(" on ").next().unwrap_or_default();
             let mut own = new
                 .packages()
-                .filter(|it| it.name.as_str() == name)
+                .filter(|package| package.name.as_str() == name)
                 .peekable();
             own.peek().is_some()
-                && own.all(|it| {
+                && own.all(|package| {
                     self.tested
                         .packages()
-                        .any(|other| other.sha256 == it.sha256)
+                        .any(|other| other.sha256 == package.sha256)
                 })
         };
         let mut changes = diff(Some(&self.tested), new);
@@ -162,7 +164,7 @@ fn list_usable<'l>(
                     && (!was_chosen("repository")
                         || bases
                             .iter()
-                            .any(|it| it.repositories.contains_key(&package.name)))
+                            .any(|base| base.repositories.contains_key(&package.name)))
             }
             PackageOrigin::Debian {
                 pocket: Pocket::Backports,
@@ -175,7 +177,9 @@ fn list_usable<'l>(
         }
     };
     let usable = debian.packages.iter().filter(is_usable);
-    usable.map(|it| (it, debian.snapshot_of(it))).collect()
+    usable
+        .map(|package| (package, debian.snapshot_of(package)))
+        .collect()
 }
 
 /// Returns the version of each package and published program. Only packages have a machine.
@@ -184,8 +188,13 @@ fn list_versions(lock: &Lock) -> BTreeMap<(Option<Machine>, &str), Version> {
         let packages = debian
             .packages
             .iter()
-            .filter(|it| it.origin() != PackageOrigin::Local);
-        packages.map(move |it| ((Some(machine), it.name.as_str()), it.version.clone()))
+            .filter(|package| package.origin() != PackageOrigin::Local);
+        packages.map(move |package| {
+            (
+                (Some(machine), package.name.as_str()),
+                package.version.clone(),
+            )
+        })
     });
     let programs = lock.content.programs.iter().filter_map(|program| {
         // In Debian's order, `~` marks a pre-release.

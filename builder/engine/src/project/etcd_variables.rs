@@ -100,10 +100,12 @@ fn check_node(
                 && (origin == Origin::UnreadFile
                     || !is_used && !takes_effect(node, command, origin, name))
         };
-        let variables = assignments.iter().filter_map(|it| it.split_once('='));
+        let variables = assignments
+            .iter()
+            .filter_map(|assignment| assignment.split_once('='));
         let (names, advice): (Vec<_>, Vec<_>) = variables
             .filter(is_ignored)
-            .map(|(name, value)| (name, advise(name, value)))
+            .map(|(name, value)| (name, suggest_setting(name, value)))
             .unzip();
         (!names.is_empty()).then(|| NodeFileError {
             problem: format!("etcd does not apply {} from /{path}", names.join(", ")),
@@ -128,7 +130,7 @@ fn find_bare_command(
     let mut variables = files.values().flat_map(|(_, variables)| variables);
     let is_configured = command.contains("-config-file")
         || command.contains("-cert-file")
-        || variables.any(|it| it.starts_with("ETCD_CERT_FILE="));
+        || variables.any(|variable| variable.starts_with("ETCD_CERT_FILE="));
     let is_etcd = command.split(' ').next()?.rsplit('/').next() == Some("etcd");
     let (path, _) = files
         .iter()
@@ -178,7 +180,7 @@ fn takes_effect(node: MemberNode<'_>, command: Option<&str>, origin: Origin, nam
         }
 }
 
-fn advise(name: &str, value: &str) -> String {
+fn suggest_setting(name: &str, value: &str) -> String {
     let Some(option) = find_option(name) else {
         return format!("{name}: etcd has no such option");
     };

@@ -162,8 +162,8 @@ mod tests {
 
     /// A disk with a cluster that is stored as it is, and others that are compressed.
     fn disk(at: u64, byte: u8) -> DiskImage {
-        let noise = (0_u32..2048).map(|it| imgbuild_base::Digest::of(&it.to_le_bytes()));
-        let noise: Vec<u8> = noise.flat_map(|it| *it.as_bytes()).collect();
+        let noise = (0_u32..2048).map(|number| imgbuild_base::Digest::of(&number.to_le_bytes()));
+        let noise: Vec<u8> = noise.flat_map(|digest| *digest.as_bytes()).collect();
         let extents = [
             Extent::new(at, vec![byte; 70_000]),
             Extent::new(4 * CLUSTER_BYTES, noise),

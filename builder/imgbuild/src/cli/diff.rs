@@ -57,7 +57,11 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
                 .map(|node| (node.node.as_str(), list(node))),
         )
     };
-    let mut text: String = diff.notable.iter().map(|it| format!("\n! {it}")).collect();
+    let mut text: String = diff
+        .notable
+        .iter()
+        .map(|change| format!("\n! {change}"))
+        .collect();
     for (title, nodes) in [
         ("added", &diff.added_nodes),
         ("removed", &diff.removed_nodes),
@@ -66,8 +70,8 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
             (!nodes.is_empty()).then(|| format!("\n! {title} nodes: {}", nodes.join(", "))),
         );
     }
-    let renamed = diff.nodes.iter().filter(|it| it.node != it.former);
-    text.extend(renamed.map(|it| format!("\n{} is compared with {}", it.node, it.former)));
+    let renamed = diff.nodes.iter().filter(|node| node.node != node.former);
+    text.extend(renamed.map(|node| format!("\n{} is compared with {}", node.node, node.former)));
     text += &section("packages on", &|node| {
         plan_text::format_packages(&node.packages, "old")
     });
@@ -80,7 +84,7 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
         let files: Vec<String> = diff
             .not_compared
             .iter()
-            .map(|it| Untrusted(it).to_string())
+            .map(|file| Untrusted(file).to_string())
             .collect();
         text += &format!(
             "\n\nnot compared, because they cannot be read in both states: {}",
@@ -102,7 +106,7 @@ fn list_effects(node: &NodeDiff) -> Vec<String> {
     let details: String = details
         .concat()
         .iter()
-        .map(|it| format!("\n  {}", it.replace('\n', "\n  ")))
+        .map(|detail| format!("\n  {}", detail.replace('\n', "\n  ")))
         .collect();
     vec![format!(
         "{}{details}",
@@ -182,12 +186,12 @@ fn list_remarks(file: &FileChange) -> Vec<String> {
             },
             format!("owner {}:{}", state.uid, state.gid),
             (state.size.filter(|_| file.lines.is_empty()))
-                .map_or_else(String::new, |it| ByteSize::bytes(it).to_string()),
+                .map_or_else(String::new, |size| ByteSize::bytes(size).to_string()),
         ]
     };
-    let mut remarks = match [&file.old, &file.new].map(|it| it.as_ref().map(describe)) {
+    let mut remarks = match [&file.old, &file.new].map(|state| state.as_ref().map(describe)) {
         [None, Some(new)] => {
-            let is_unusual = |it: &String| !USUAL.contains(&it.as_str());
+            let is_unusual = |remark: &String| !USUAL.contains(&remark.as_str());
             let unusual = new.into_iter().filter(is_unusual);
             ["added".to_owned()].into_iter().chain(unusual).collect()
         }
@@ -205,6 +209,6 @@ fn list_remarks(file: &FileChange) -> Vec<String> {
         }
         [_, None] => vec!["removed".to_owned()],
     };
-    remarks.retain(|it| !it.is_empty());
+    remarks.retain(|remark| !remark.is_empty());
     remarks
 }

@@ -150,7 +150,11 @@ fn render_dot(request: &BuildRequest, plan: &BuildPlan) -> Result<String> {
 
 /// Runs `imgbuild why`, which explains a package or a step.
 pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Result<()> {
-    if request.lock.packages().any(|it| it.name.as_str() == name) {
+    if request
+        .lock
+        .packages()
+        .any(|package| package.name.as_str() == name)
+    {
         return why_package(terminal, request, name);
     }
     let plan = request.plan()?;

@@ -157,7 +157,7 @@ fn format_inspection(found: &Inspection) -> String {
         Some(identity) => {
             lines.push(("cluster", identity.cluster.clone()));
             lines.push(("node", identity.node.clone()));
-            lines.extend(found.address.map(|it| ("address", it.to_string())));
+            lines.extend(found.address.map(|address| ("address", address.to_string())));
         }
         None => lines.push((
             "node",

@@ -29,8 +29,8 @@ pub(super) fn logs(terminal: &Terminal, args: &LogsArgs) -> Result<()> {
             let (node, sender, events): (&NodeAccess<'_>, _, _) = (node, sender.clone(), &events);
             scope.spawn(move || {
                 let read = node.logs(&query, &mut |entry| {
-                    let is_old =
-                        since.is_some_and(|since| entry.microseconds.is_some_and(|it| it < since));
+                    let is_old = since
+                        .is_some_and(|since| entry.microseconds.is_some_and(|time| time < since));
                     if is_old || sender.send((node.name(), entry)).is_ok() {
                         ControlFlow::Continue(())
                     } else {
@@ -72,7 +72,7 @@ fn find_nodes<'a>(
         .recipe
         .nodes
         .iter()
-        .any(|it| it.name.as_str() == args.node);
+        .any(|node| node.name.as_str() == args.node);
     if is_node || args.node != ALL_NODES {
         return Ok(vec![super::node::find_node(
             terminal,

@@ -116,7 +116,7 @@ fn list_changes(node: &NodeReport) -> Vec<String> {
     let paths = node
         .changes
         .iter()
-        .filter(|it| !outline.reissued.contains(*it));
+        .filter(|path| !outline.reissued.contains(*path));
     let paths: Vec<&str> = paths.map(String::as_str).collect();
     let describe = |index: usize| {
         let remark = match paths[index] {
@@ -140,7 +140,7 @@ pub(super) fn list_reboot_causes(causes: &[RebootCause]) -> Vec<String> {
         let reason = causes[0].reason;
         let paths: Vec<&str> = causes
             .iter()
-            .filter_map(|it| it.change.as_deref())
+            .filter_map(|path| path.change.as_deref())
             .collect();
         let paths = list_paths(&paths, |index| Untrusted(paths[index]).to_string());
         let colon = if paths.is_empty() { "" } else { ": " };

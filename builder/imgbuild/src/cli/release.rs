@@ -50,7 +50,12 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     };
     hazards::refuse_for_release(&build)?;
     let recipe = &build.project.recipe;
-    let fits = |format: &&ImageFormat| recipe.machines().into_iter().any(|it| format.is_for(it));
+    let fits = |format: &&ImageFormat| {
+        recipe
+            .machines()
+            .into_iter()
+            .any(|machine| format.is_for(machine))
+    };
     if let Some(format) = args.format.iter().find(|format| !fits(format)) {
         let error = imgbuild_base::Failure::Usage.error(format!(
             "no node of this recipe boots from a {format} template"

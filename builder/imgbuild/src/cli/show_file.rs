@@ -86,7 +86,7 @@ fn show_built(
     let preview = request.realise()?;
     let as_unit = UNIT_DIRECTORIES.map(|dir| format!("{dir}/{path}"));
     let paths = [path].into_iter().chain(as_unit.iter().map(String::as_str));
-    let paths: Vec<TreePath> = paths.filter_map(|it| TreePath::new(it).ok()).collect();
+    let paths: Vec<TreePath> = paths.filter_map(|path| TreePath::new(path).ok()).collect();
     let (mut found, mut known) = (Vec::new(), BTreeSet::new());
     for node in nodes {
         let masked = preview.masked_layer(node)?;
@@ -95,7 +95,7 @@ fn show_built(
         let find_own =
             |path: &TreePath| Some((path.clone(), masked.find(path)?.clone(), masked.text(path)));
         let find_shared = |layer: &LayerFile| {
-            let tree = read_files(layer.body.bytes(), |it| paths.contains(it))?;
+            let tree = read_files(layer.body.bytes(), |path| paths.contains(path))?;
             let (path, entry) = paths
                 .iter()
                 .find_map(|path| Some((path, tree.get(path)?)))?;

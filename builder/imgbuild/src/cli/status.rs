@@ -200,7 +200,7 @@ pub(super) fn status_message(
         members: survey
             .members
             .iter()
-            .map(|it| member_message(it, nodes))
+            .map(|member| member_message(member, nodes))
             .collect(),
         others: others
             .iter()
@@ -208,7 +208,7 @@ pub(super) fn status_message(
             .collect(),
         nodes: nodes
             .iter()
-            .filter_map(|it| node_message(it, built))
+            .filter_map(|node| node_message(node, built))
             .collect(),
         alarms: alarms
             .map(|alarm| operate::alarm_message(survey, *alarm))
@@ -284,8 +284,8 @@ fn node_message(
     let running = state.generations.get(&state.running);
     let is_booted = running.is_some_and(|it| it.state == GenerationState::Booted);
     let layers = running
-        .map(|it| it.shared_layers())
-        .filter(|it| !it.is_empty());
+        .map(|node| node.shared_layers())
+        .filter(|layers| !layers.is_empty());
     let expected = built.iter().find(|(node, _)| node.as_str() == name);
     Some(messages::NodeState {
         node: name.clone(),

@@ -43,11 +43,14 @@ impl ChangeOutline {
             return;
         };
         let has_id = |all: &CredentialRecord, one: &Credential| {
-            all.credentials.iter().any(|it| it.id == one.id)
+            all.credentials.iter().any(|other| other.id == one.id)
         };
         let list_only_in = |own: &CredentialRecord, other| -> Vec<String> {
-            let only = own.credentials.iter().filter(|it| !has_id(other, it));
-            only.map(|it| it.name.clone()).collect()
+            let only = own
+                .credentials
+                .iter()
+                .filter(|credential| !has_id(other, credential));
+            only.map(|credential| credential.name.clone()).collect()
         };
         let (gone, come) = (list_only_in(old, new), list_only_in(new, old));
         for name in gone.iter().chain(&come) {

@@ -32,8 +32,9 @@ pub struct DeployPrediction {
 /// Returns what a deploy of `new` does to a node that runs `old`.
 pub(crate) fn predict(old: BuiltSystem<'_>, new: BuiltSystem<'_>) -> DeployPrediction {
     let mut changes = NodeChanges::new(DeployEffect::Certificates);
-    let digests = |it: BuiltSystem<'_>| -> Vec<Digest> {
-        it.shared
+    let digests = |system: BuiltSystem<'_>| -> Vec<Digest> {
+        system
+            .shared
             .layers
             .iter()
             .map(|layer| layer.body.digest())
@@ -41,7 +42,7 @@ pub(crate) fn predict(old: BuiltSystem<'_>, new: BuiltSystem<'_>) -> DeployPredi
     };
     let mut boot_files = [KERNEL, INITRAMFS, PI_COMMAND_LINE, VM_COMMAND_LINE].into_iter();
     let has_other_kernel =
-        boot_files.any(|it| old.shared.boot.file(it) != new.shared.boot.file(it));
+        boot_files.any(|path| old.shared.boot.file(path) != new.shared.boot.file(path));
     let kernel = has_other_kernel.then(|| "kernel".to_owned());
     for change in (kernel.into_iter()).chain(changed_layers(
         &digests(old),
@@ -52,7 +53,7 @@ pub(crate) fn predict(old: BuiltSystem<'_>, new: BuiltSystem<'_>) -> DeployPredi
     }
     let members = new.node.member().into_iter();
     let settings = members
-        .flat_map(|it| config::startup_files(it.etcd))
+        .flat_map(|member| config::startup_files(member.etcd))
         .collect();
     let before = LayerEntries::from_tree(old.own);
     let layers = LayerComparison::new(&before, new.own, &settings);

@@ -149,8 +149,9 @@ pub(crate) fn change_nodes(
         let trial = outcome
             .as_ref()
             .err()
-            .and_then(|it| it.downcast_ref::<AbandonedTrial>());
-        let Some(trial) = trial.filter(|it| may_roll_back && rolled_back.insert(it.node.clone()))
+            .and_then(|cause| cause.downcast_ref::<AbandonedTrial>());
+        let Some(trial) =
+            trial.filter(|trial| may_roll_back && rolled_back.insert(trial.node.clone()))
         else {
             return outcome;
         };

@@ -97,7 +97,7 @@ impl<'a> MaskedPair<'a> {
         entry: &Entry,
     ) -> Option<String> {
         let is_small =
-            matches!(&entry.kind, Kind::File(it) if it.bytes().len() as u64 <= LARGEST_TEXT);
+            matches!(&entry.kind, Kind::File(body) if body.bytes().len() as u64 <= LARGEST_TEXT);
         let compose = || self.states[side].masked_layer(self.nodes[side]).ok();
         let layer = is_small
             .then(|| self.layers[side].get_or_init(compose))?
@@ -141,14 +141,14 @@ impl SharedChanges {
     ) -> Vec<FileChange> {
         let own = list_changed(FilePlace::Node, [old, new]);
         (own.iter().chain(&self.0))
-            .map(|it| describe_change(it, masked))
+            .map(|entry| describe_change(entry, masked))
             .collect()
     }
 }
 
 fn place_of(layer: &LayerFile) -> FilePlace {
     let prefixes = [ARTIFACT_LAYER_PREFIX, PUBLIC_FILES_LAYER];
-    if prefixes.iter().any(|it| layer.name.starts_with(it)) {
+    if prefixes.iter().any(|prefix| layer.name.starts_with(prefix)) {
         FilePlace::Content
     } else {
         FilePlace::System
@@ -165,12 +165,12 @@ fn read_other_layers(
         other
             .layers
             .iter()
-            .any(|it| it.body.digest() == layer.body.digest())
+            .any(|other| other.body.digest() == layer.body.digest())
     };
     let layers = own
         .layers
         .par_iter()
-        .filter(|it| place_of(it) == place && !is_kept(it));
+        .filter(|layer| place_of(layer) == place && !is_kept(layer));
     let trees: Result<Vec<Tree>, _> = layers
         .map(|layer| squashfs::read_with(layer.body.bytes(), &ReadLimits::GENEROUS))
         .collect();
@@ -189,7 +189,7 @@ fn read_other_layers(
 fn list_changed(place: FilePlace, trees: [&Tree; 2]) -> Vec<ChangedEntry> {
     let paths: BTreeSet<&TreePath> = trees
         .iter()
-        .flat_map(|it| it.iter().map(|(path, _)| path))
+        .flat_map(|tree| tree.iter().map(|(path, _)| path))
         .collect();
     let is_changed = |path: &&TreePath| match trees.map(|tree| tree.get(path)) {
         [Some(old), Some(new)] => old.kind != new.kind || FileState::of(old) != FileState::of(new),
@@ -207,7 +207,7 @@ fn list_changed(place: FilePlace, trees: [&Tree; 2]) -> Vec<ChangedEntry> {
 
 fn describe_change((place, path, entries): &ChangedEntry, masked: &MaskedPair<'_>) -> FileChange {
     let [old, new] = entries.each_ref().map(Option::as_ref);
-    let has_new_content = old.map(|it| &it.kind) != new.map(|it| &it.kind);
+    let has_new_content = old.map(|entry| &entry.kind) != new.map(|entry| &entry.kind);
     let text = |side: usize| match &entries[side] {
         Some(entry) => masked.text(side, *place, path, entry),
         None => Some(String::new()),
@@ -229,7 +229,7 @@ fn list_changed_lines(old: &str, new: &str) -> Vec<String> {
     let diff = TextDiff::from_lines(old, new);
     let changes = diff
         .iter_all_changes()
-        .filter(|it| it.tag() != ChangeTag::Equal);
+        .filter(|change| change.tag() != ChangeTag::Equal);
     let line = |change: similar::Change<&str>| {
         format!("{}{}", change.tag(), change.value().trim_end_matches('\n'))
     };

@@ -47,7 +47,7 @@ impl ClusterDiff {
     pub fn differs(&self) -> bool {
         let lists = [&self.added_nodes, &self.removed_nodes, &self.notable];
         lists.iter().any(|list| !list.is_empty())
-            || self.nodes.iter().any(|it| !it.files.is_empty())
+            || self.nodes.iter().any(|node| !node.files.is_empty())
     }
 }
 
@@ -76,7 +76,7 @@ pub fn compare(
         let unpaired = recipe
             .nodes
             .iter()
-            .filter(|node| pairs.iter().all(|it| it[side].name != node.name));
+            .filter(|node| pairs.iter().all(|pair| pair[side].name != node.name));
         unpaired.map(|node| node.name.to_string()).collect()
     };
     Ok(ClusterDiff {
@@ -90,9 +90,9 @@ pub fn compare(
 
 fn pair_nodes<'a>(old: &'a Recipe, new: &'a Recipe, pairing: Pairing) -> Vec<[&'a Node; 2]> {
     let find =
-        |recipe: &'a Recipe, node: &Node| recipe.nodes.iter().find(|it| it.name == node.name);
+        |recipe: &'a Recipe, node: &Node| recipe.nodes.iter().find(|other| other.name == node.name);
     let mut spare = (old.nodes.iter())
-        .filter(|it| pairing == Pairing::ByNameOrOrder && find(new, it).is_none());
+        .filter(|node| pairing == Pairing::ByNameOrOrder && find(new, node).is_none());
     let pair = |node| Some([find(old, node).or_else(|| spare.next())?, node]);
     new.nodes.iter().filter_map(pair).collect()
 }
@@ -149,11 +149,12 @@ fn compare_nodes(
             shared: contents[side],
             own: &own[side],
         };
-        let size = |it: &SharedContent| {
+        let size = |content: &SharedContent| {
             ByteSize::bytes(
-                it.layers
+                content
+                    .layers
                     .iter()
-                    .map(|it| it.body.bytes().len() as u64)
+                    .map(|layer| layer.body.bytes().len() as u64)
                     .sum(),
             )
         };

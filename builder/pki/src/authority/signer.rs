@@ -36,28 +36,34 @@ impl Signer {
     ) -> Result<Vec<u8>, rcgen::Error> {
         let issuer = Issuer::from_params(&self.params, DraftKey(&self.key));
         let draft = params.signed_by(subject, &issuer)?;
-        let fields = split(draft.der()).and_then(|parts| split(&parts[0]));
+        let fields = split_sequence(draft.der()).and_then(|parts| split_sequence(&parts[0]));
         let mut fields = fields.map_err(|_| rcgen::Error::CouldNotParseCertificate)?;
         fields[ISSUER].clone_from(&self.name);
-        let content = yasna::construct_der(|writer| join(writer, &fields));
+        let content = yasna::construct_der(|writer| write_sequence(writer, &fields));
         let signature = self.key.sign(&content)?;
         let signature = yasna::construct_der(|writer| {
             writer.write_bitvec_bytes(&signature, signature.len() * 8);
         });
         let parts = [content, fields.swap_remove(ALGORITHM), signature];
-        Ok(yasna::construct_der(|writer| join(writer, &parts)))
+        Ok(yasna::construct_der(|writer| {
+            write_sequence(writer, &parts)
+        }))
     }
 }
 
 /// Returns the elements of a DER sequence.
-fn split(sequence: &[u8]) -> ASN1Result<Vec<Vec<u8>>> {
+fn split_sequence(sequence: &[u8]) -> ASN1Result<Vec<Vec<u8>>> {
     yasna::parse_der(sequence, |reader| {
-        reader.collect_sequence_of(|it| it.read_der())
+        reader.collect_sequence_of(|element| element.read_der())
     })
 }
 
-fn join(writer: DERWriter<'_>, elements: &[Vec<u8>]) {
-    writer.write_sequence(|writer| elements.iter().for_each(|it| writer.next().write_der(it)));
+fn write_sequence(writer: DERWriter<'_>, elements: &[Vec<u8>]) {
+    writer.write_sequence(|writer| {
+        elements
+            .iter()
+            .for_each(|element| writer.next().write_der(element))
+    });
 }
 
 /// A key that leaves the signature empty.

@@ -52,7 +52,8 @@ pub(super) fn list(
 
 fn compare_locks(released: &Lock, own: &Lock) -> Vec<String> {
     let describe = |change: LockChange| {
-        let [old, new] = [change.old, change.new].map(|it| it.unwrap_or_else(|| "none".to_owned()));
+        let [old, new] =
+            [change.old, change.new].map(|version| version.unwrap_or_else(|| "none".to_owned()));
         format!("{}: {old} in the release, {new} in the lock", change.what)
     };
     let changes = diff(Some(released), own);

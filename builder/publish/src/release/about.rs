@@ -134,7 +134,7 @@ impl ReleaseDraft<'_> {
         };
         let (name, node) = (self.name, node.name.to_string());
         let find_image = |secret: bool| {
-            (self.images.iter()).find(|it| it.secret == secret && it.nodes.contains(&node))
+            (self.images.iter()).find(|image| image.secret == secret && image.nodes.contains(&node))
         };
         let disk = match machine.board {
             Board::Vm => "A disk or stick",

@@ -232,7 +232,7 @@ fn verify_remote(
 pub(crate) fn sort_failures(error: FetchError) -> Result<Vec<String>, VerifyError> {
     match error {
         FetchError::Items(errors) if errors.iter().any(ItemError::is_missing_somewhere) => {
-            let faults = errors.iter().filter(|it| it.is_missing_somewhere());
+            let faults = errors.iter().filter(|error| error.is_missing_somewhere());
             Ok(faults.map(ToString::to_string).collect())
         }
         other => Err(VerifyError::Downloads(other)),

@@ -36,7 +36,7 @@ pub(super) fn check(
                 Err(error) if error.class().failure == Failure::Storage => return Err(error),
                 opened => opened,
             };
-            match medium.and_then(|it| check_image(&it, image, files, manifest, events)) {
+            match medium.and_then(|medium| check_image(&medium, image, files, manifest, events)) {
                 Ok(lines) => lines.iter().for_each(|line| problems.add(line.clone())),
                 Err(error) => problems.add(format!("{path}: {}", with_causes(&*error))),
             }
@@ -45,7 +45,7 @@ pub(super) fn check(
         if let Some(path) = template.map(|template| &template.path)
             && let Some(file) = files.local_path(path)
         {
-            let lines = check_qcow2(file, image).unwrap_or_else(|it| vec![with_causes(&*it)]);
+            let lines = check_qcow2(file, image).unwrap_or_else(|error| vec![with_causes(&*error)]);
             for line in lines {
                 problems.add(format!("{path}: {line}"));
             }

@@ -133,10 +133,10 @@ fn list_template_formats(manifest: &Manifest) -> Vec<ImageFormat> {
 }
 
 fn check_templates(image: &ImageRecord, again: &Manifest, problems: &mut ProblemList) {
-    let rebuilt = again.images.iter().find(|it| it.nodes == image.nodes);
+    let rebuilt = again.images.iter().find(|other| other.nodes == image.nodes);
     for (format, file) in &image.templates {
-        let rebuilt = rebuilt.and_then(|it| it.templates.get(format));
-        if rebuilt.is_none_or(|it| it.sha256 != file.sha256) {
+        let rebuilt = rebuilt.and_then(|rebuilt| rebuilt.templates.get(format));
+        if rebuilt.is_none_or(|rebuilt| rebuilt.sha256 != file.sha256) {
             let path = &file.path;
             problems.add(format!(
                 "{path} cannot be reproduced from the recipe and lock"
@@ -171,7 +171,7 @@ fn check_results(
             None => rebuilt.values().any(is_repacked),
         };
         let is_present =
-            |output: &StepOutput| manifest.files().any(|it| it.sha256 == output.digest);
+            |output: &StepOutput| manifest.files().any(|file| file.sha256 == output.digest);
         if !is_same || !result.outputs.values().all(is_present) {
             let what = Untrusted(&result.what);
             problems.add(format!(

@@ -69,9 +69,11 @@ fn find_useless_suites(
         KeyKind::P256 | KeyKind::Ed25519 => "TLS_ECDHE_ECDSA_",
         KeyKind::Rsa2048 | KeyKind::Rsa4096 => "TLS_ECDHE_RSA_",
     };
-    let is_required = |it: &String| it.contains("_ECDHE_") && it.ends_with("AES_128_GCM_SHA256");
-    let is_usable =
-        |it: &String| it.starts_with(prefix) && (it.contains("GCM") || it.contains("CHACHA"));
+    let is_required =
+        |suite: &String| suite.contains("_ECDHE_") && suite.ends_with("AES_128_GCM_SHA256");
+    let is_usable = |suite: &String| {
+        suite.starts_with(prefix) && (suite.contains("GCM") || suite.contains("CHACHA"))
+    };
     let (problem, label) = if suites.is_empty() {
         return None;
     } else if !suites.iter().any(is_required) {

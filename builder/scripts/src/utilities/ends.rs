@@ -50,7 +50,7 @@ const ENDS: OptionGrammar = OptionGrammar {
 
 /// Rewrites an obsolete first argument such as `-5` to `-n5`.
 fn rewrite_obsolete_count(arguments: &[String], sign: char) -> Vec<String> {
-    let is_number = |text: &str| !text.is_empty() && text.chars().all(|it| it.is_ascii_digit());
+    let is_number = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
     let change = |word: &String| match word.strip_prefix('-') {
         Some(number) if is_number(number) => format!("-n{number}"),
         None if sign == '+' && word.strip_prefix('+').is_some_and(is_number) => format!("-n{word}"),

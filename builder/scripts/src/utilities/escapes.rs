@@ -80,7 +80,7 @@ pub(super) fn read_byte(rest: &mut &[char], radix: u32, most: usize) -> Option<c
     let digits: Vec<u32> = rest
         .iter()
         .take(most)
-        .map_while(|it| it.to_digit(radix))
+        .map_while(|c| c.to_digit(radix))
         .collect();
     *rest = &rest[digits.len()..];
     digits

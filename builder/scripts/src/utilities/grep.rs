@@ -55,12 +55,12 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let numbers = "ABCm".chars().flat_map(|letter| options.values(letter));
     let colours = options
         .values('1')
-        .filter(|it| !["never", "auto"].contains(it));
+        .filter(|value| !["never", "auto"].contains(value));
     let kinds = options
         .values('0')
-        .filter(|it| !["binary", "text", "without-match"].contains(it));
+        .filter(|value| !["binary", "text", "without-match"].contains(value));
     if let Some(value) = numbers
-        .filter(|it| it.parse::<usize>().is_err())
+        .filter(|value| value.parse::<usize>().is_err())
         .chain(colours)
         .chain(kinds)
         .next()
@@ -391,7 +391,7 @@ fn find_matches<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
         at = line[found.end..]
             .chars()
             .next()
-            .map_or(line.len() + 1, |it| found.end + it.len_utf8());
+            .map_or(line.len() + 1, |c| found.end + c.len_utf8());
     }
     pieces
 }

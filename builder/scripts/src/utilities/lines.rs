@@ -153,7 +153,7 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         rows.push((totals, "total".to_owned()));
     }
     let from_input = options.operands.is_empty();
-    let reads_pipe = (from_input || options.operands.iter().any(|it| it == "-"))
+    let reads_pipe = (from_input || options.operands.iter().any(|operand| operand == "-"))
         && !call.process.streams.get(0).is_some_and(Stream::is_file);
     let width = match columns {
         1 if !is_several => 1,
@@ -306,7 +306,9 @@ fn parse_ranges(list: &str) -> Option<Vec<(usize, usize)>> {
     let is_valid = |(from, to): &(usize, usize)| (1..=*to).contains(from);
     let parts = list.split([',', ' ']);
     parts
-        .map(|text| range(text).filter(|it| is_valid(it) && text != "-" && !text.contains('+')))
+        .map(|text| {
+            range(text).filter(|range| is_valid(range) && text != "-" && !text.contains('+'))
+        })
         .collect()
 }
 
@@ -378,7 +380,7 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
             .replace("\\\\", "")
             .split('\\')
             .skip(1)
-            .any(|it| !it.starts_with(['n', 't', '0']))
+            .any(|style| !style.starts_with(['n', 't', '0']))
     {
         return Err(call.unknown_argument(text));
     }
@@ -423,7 +425,7 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
                 && !delimiters.is_empty()
             {
                 // `\0` stands for no delimiter.
-                line.extend(Some(delimiters[before % delimiters.len()]).filter(|it| *it != '\0'));
+                line.extend(Some(delimiters[before % delimiters.len()]).filter(|c| *c != '\0'));
             }
             line.push_str(cell);
         }

@@ -192,7 +192,7 @@ fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, Syn
     let too_large = || SyntaxError::Unsupported("such a large number".to_owned());
     let parse = |text: &str| {
         let digits = text.strip_prefix('-').unwrap_or(text);
-        let is_integer = !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit());
+        let is_integer = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
         is_integer.then(|| text.parse::<i128>().map_err(|_| too_large()))
     };
     let numbers = match (parse(left), parse(right)) {

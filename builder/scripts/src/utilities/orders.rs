@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(
-        text.find(|it: char| !it.is_ascii_digit())
+        text.find(|c: char| !c.is_ascii_digit())
             .unwrap_or(text.len()),
     )
 }
@@ -21,7 +21,7 @@ pub(super) fn compare_numbers(one: &str, two: &str, has_units: bool) -> Ordering
         let (fraction, rest) = rest.strip_prefix('.').map_or(("", rest), split_digits);
         let fraction = fraction.trim_end_matches('0');
         let letter = rest.chars().next().filter(|_| has_units);
-        let unit = letter.and_then(|it| "KMGTPEZY".find(if it == 'k' { 'K' } else { it }));
+        let unit = letter.and_then(|c| "KMGTPEZY".find(if c == 'k' { 'K' } else { c }));
         match (whole, fraction) {
             ("", "") => (0, (None, 0, "", "")),
             _ => (
@@ -42,7 +42,7 @@ pub(super) fn compare_versions(one: &str, two: &str) -> Ordering {
     let rank = |text: &str| {
         ["", ".", ".."]
             .iter()
-            .position(|it| *it == text)
+            .position(|name| *name == text)
             .unwrap_or(4 - usize::from(text.starts_with('.')))
     };
     rank(one)
@@ -53,9 +53,11 @@ pub(super) fn compare_versions(one: &str, two: &str) -> Ordering {
 
 /// Removes suffixes such as `.tar.gz`.
 fn strip_extensions(mut text: &str) -> &str {
-    let is_extension = |it: &str| {
-        it.starts_with(|it: char| it.is_ascii_alphabetic() || it == '~')
-            && it.chars().all(|it| it.is_ascii_alphanumeric() || it == '~')
+    let is_extension = |ending: &str| {
+        ending.starts_with(|c: char| c.is_ascii_alphabetic() || c == '~')
+            && ending
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || c == '~')
     };
     while let Some((stem, _)) = text
         .rsplit_once('.')
@@ -70,7 +72,7 @@ fn strip_extensions(mut text: &str) -> &str {
 fn compare_runs<'a>(mut one: &'a str, mut two: &'a str) -> Ordering {
     let take = |text: &mut &'a str| {
         let (letters, rest) = text.split_at(
-            text.find(|it: char| it.is_ascii_digit())
+            text.find(|c: char| c.is_ascii_digit())
                 .unwrap_or(text.len()),
         );
         let (digits, rest) = split_digits(rest.trim_start_matches('0'));

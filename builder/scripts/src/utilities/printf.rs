@@ -125,12 +125,12 @@ impl<'a> FormatPrinter<'a> {
             Some('q') => {
                 let text = self.next_argument().unwrap_or_default();
                 // Only bash has this.
-                let is_plain = |it: char| it.is_alphanumeric() || "%+-./:=@_".contains(it);
+                let is_plain = |c: char| c.is_alphanumeric() || "%+-./:=@_".contains(c);
                 let quoted = if text.is_empty() || text.contains(char::is_control) {
                     format!("'{}'", text.replace('\'', "'\\''"))
                 } else {
                     text.chars()
-                        .flat_map(|it| (!is_plain(it)).then_some('\\').into_iter().chain([it]))
+                        .flat_map(|c| (!is_plain(c)).then_some('\\').into_iter().chain([c]))
                         .collect()
                 };
                 self.push_string(&quoted, &flags);

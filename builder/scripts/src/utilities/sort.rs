@@ -72,7 +72,7 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let is_mixed = |order: SortOrder| {
         [order.numeric, order.human, order.version]
             .iter()
-            .filter(|it| **it)
+            .filter(|is_set| **is_set)
             .count()
             > 1
     };

@@ -71,7 +71,7 @@ fn expand_sets(options: &ParsedOptions) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
         {
             return None;
         }
-        let is_many_to_one = second.iter().all(|it| *it == second[0]) && !options.has("t");
+        let is_many_to_one = second.iter().all(|c| *c == second[0]) && !options.has("t");
         if options.has("cC") && options.operands[0].contains("[:") && !is_many_to_one {
             return None;
         }
@@ -119,7 +119,7 @@ fn read_brackets(text: &[char], fill: Option<usize>) -> Option<(Option<Vec<u8>>,
     }
     let byte = read_char(&mut rest)?;
     let rest = rest.strip_prefix(&['*'])?;
-    let length = rest.iter().position(|it| *it == ']')?;
+    let length = rest.iter().position(|c| *c == ']')?;
     let count = match String::from_iter(&rest[..length]).as_str() {
         "" | "0" => fill,
         digits => u16::from_str_radix(digits, if digits.starts_with('0') { 8 } else { 10 })

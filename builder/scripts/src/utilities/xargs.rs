@@ -60,8 +60,9 @@ fn adapt_to_builtin_echo(
     words: &mut [String],
 ) -> Result<(), InterpretError> {
     let is_option = |word: &&String| {
-        word.strip_prefix('-')
-            .is_some_and(|it| !it.is_empty() && it.trim_matches(['n', 'e', 'E']).is_empty())
+        word.strip_prefix('-').is_some_and(|option| {
+            !option.is_empty() && option.trim_matches(['n', 'e', 'E']).is_empty()
+        })
     };
     let skipped = 1 + usize::from(words.get(1).is_some_and(|word| word == "-n"));
     if let Some(option) = words.get(skipped).filter(is_option) {
@@ -109,7 +110,7 @@ fn plan_commands(options: &ParsedOptions, text: &str) -> Option<Vec<Vec<String>>
             .unwrap_or("1")
             .parse()
             .ok()
-            .filter(|it| *it > 0)?,
+            .filter(|count| *count > 0)?,
         None => usize::MAX,
     };
     let append = |chunk: &[Vec<String>]| [command.clone(), chunk.concat()].concat();
@@ -145,7 +146,7 @@ fn split_words(text: &str, splits_at_blanks: bool) -> Option<Vec<Vec<String>>> {
                 let (inner, rest) = chars
                     .as_str()
                     .split_once(char)
-                    .filter(|it| !it.0.contains('\n'))?;
+                    .filter(|parsed| !parsed.0.contains('\n'))?;
                 word.get_or_insert_default().push_str(inner);
                 chars = rest.chars();
             }

@@ -234,7 +234,7 @@ fn printf() {
             let escape = dice.pick(r#"¦¦¦\n¦\101¦\"¦\\¦\q¦%%"#);
             let [flag, width, letter] =
                 ["¦¦-¦0¦+¦ ¦#", "¦¦5¦.2¦6.3¦.0", "s¦s¦d¦d¦x¦o¦u¦c¦b¦f¦e¦g¦y"]
-                    .map(|it| dice.pick(it));
+                    .map(|choices| dice.pick(choices));
             format!("{escape}%{flag}{width}{letter}")
         });
         let arguments = dice.several(3, " ", |dice| {

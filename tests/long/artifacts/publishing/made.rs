@@ -36,7 +36,10 @@ fn release_is_complete_signed_and_reproducible() {
         ]
     );
     assert_eq!(
-        names.iter().filter(|it| it.starts_with("layers/")).count(),
+        names
+            .iter()
+            .filter(|name| name.starts_with("layers/"))
+            .count(),
         3,
         "base, modules and etcd: {names:?}"
     );

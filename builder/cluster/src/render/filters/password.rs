@@ -89,7 +89,7 @@ pub(super) fn hash(args: &[Value], session: &RenderSession) -> Result<String, Er
     let mut key = Hasher::new();
     key.field(format!("{scheme:?} {ident:?} {rounds} {salt}"))
         .field(password);
-    remember(key.finish(), || match scheme {
+    hash_once(key.finish(), || match scheme {
         HashScheme::Bcrypt => hash_bcrypt(password, &salt, rounds, ident.unwrap_or("2b")),
         _ => hash_sha_crypt(scheme, password, &salt, rounds),
     })
@@ -97,7 +97,7 @@ pub(super) fn hash(args: &[Value], session: &RenderSession) -> Result<String, Er
 
 /// Computes each hash once per process, however many nodes have it. The keys are fast hashes of
 /// passwords, so they must never be written anywhere.
-fn remember(key: Digest, hash: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
+fn hash_once(key: Digest, hash: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
     type Slot = Arc<OnceLock<Result<String, String>>>;
     static HASHES: Mutex<BTreeMap<Digest, Slot>> = Mutex::new(BTreeMap::new());
     let slot = Arc::clone(

@@ -163,7 +163,7 @@ pub(crate) fn compile_bounded(
         // GNU grep has no consistent rule for these.
         let has_stray_escape = matches!(syntax, RegexSyntax::Basic | RegexSyntax::Extended)
             && text.replace(r"\\", "").split('\\').skip(1).any(|rest| {
-                rest.starts_with(|it: char| it.is_ascii_lowercase() && !"bsw".contains(it))
+                rest.starts_with(|c: char| c.is_ascii_lowercase() && !"bsw".contains(c))
             });
         if ignore_case && has_stray_escape
             || bounds == MatchBounds::Word && !text.is_empty() && regex.is_match("")

@@ -194,7 +194,7 @@ impl Translator<'_> {
         let length = self
             .rest
             .iter()
-            .take_while(|it| matches!(it, '0'..='9' | ','))
+            .take_while(|c| matches!(c, '0'..='9' | ','))
             .count();
         let (inner, after) = self.rest.split_at(length);
         let Some(after) = after.strip_prefix(close) else {
@@ -227,7 +227,7 @@ impl Translator<'_> {
             '{',
             &format!(
                 "{{{from},{}}}",
-                to.map(|it| it.to_string()).unwrap_or_default()
+                to.map(|number| number.to_string()).unwrap_or_default()
             ),
         )
     }

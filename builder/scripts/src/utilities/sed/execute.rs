@@ -422,7 +422,7 @@ impl<'p> SedInterpreter<'p> {
         // GNU sed would then search on in the middle of that character.
         let splits_character = |found: RegexMatch| {
             found.range().is_empty()
-                && self.pattern[found.range().end..].starts_with(|it: char| !it.is_ascii())
+                && self.pattern[found.range().end..].starts_with(|c: char| !c.is_ascii())
         };
         let is_repeated = substitution.global || substitution.number > 1;
         if is_repeated

@@ -429,7 +429,7 @@ impl SedParser {
                 Some(char) if char.is_ascii_digit() => {
                     substitution.number = self
                         .parse_number()
-                        .filter(|it| *it > 0)
+                        .filter(|number| *number > 0)
                         .ok_or("invalid number")?;
                     continue;
                 }
@@ -440,7 +440,7 @@ impl SedParser {
         }
         substitution.regex = self.build_regex(&text, ignore_case, many_lines)?;
         let groups = substitution.regex.as_ref().map_or(9, Regex::group_count);
-        let is_missing = |it: &ReplacementPiece| matches!(it, ReplacementPiece::Group(number) if *number > groups);
+        let is_missing = |piece: &ReplacementPiece| matches!(piece, ReplacementPiece::Group(number) if *number > groups);
         if substitution.replacement.iter().any(is_missing) {
             return Err("invalid reference on `s' command's RHS".into());
         }

@@ -16,7 +16,7 @@ pub(super) fn find_property(tree: &[u8], path: &[&str], name: &str) -> Option<Ra
     let mut properties = list_properties(tree)?.into_iter();
     Some(
         properties
-            .find(|it| it.node == path && it.name == name)?
+            .find(|property| property.node == path && property.name == name)?
             .value,
     )
 }

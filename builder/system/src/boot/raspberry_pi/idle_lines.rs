@@ -49,7 +49,7 @@ fn name_top_node(path: &str) -> String {
 /// Returns the labels and the top-level nodes that an overlay refers to.
 fn list_needs(overlay: &[u8], properties: &[Property<'_>]) -> BTreeSet<String> {
     let is_active = |fragment: &str| {
-        (properties.iter()).any(|it| it.node.starts_with(&[fragment, "__overlay__"]))
+        (properties.iter()).any(|property| property.node.starts_with(&[fragment, "__overlay__"]))
     };
     let need = |property: &Property<'_>| match (&property.node[..], property.name) {
         (["__fixups__"], label) => Some(label.to_owned()),
@@ -96,9 +96,11 @@ pub fn check_config_lines(boot: &Tree, lines: &[ConfigLine]) -> Result<(), IdleC
             let properties = list_properties(overlay)
                 .ok_or_else(|| error(format!("{name} is not a compiled device tree")))?;
             let own = TreeNames::of(&properties);
-            loaded
-                .targets
-                .extend(own.targets.into_iter().filter(|it| !it.starts_with("/__")));
+            loaded.targets.extend(
+                own.targets
+                    .into_iter()
+                    .filter(|target| !target.starts_with("/__")),
+            );
             loaded.parameters = own.parameters;
             let needs = &list_needs(overlay, &properties) - &loaded.targets;
             let missing = trees
@@ -118,11 +120,11 @@ pub fn check_config_lines(boot: &Tree, lines: &[ConfigLine]) -> Result<(), IdleC
             trees
                 .iter()
                 .chain([&loaded])
-                .any(|it| it.parameters.contains(name))
+                .any(|overlay| overlay.parameters.contains(name))
         };
         let mut names = parameters
             .split(',')
-            .filter_map(|word| word.split('=').next().filter(|it| !it.is_empty()));
+            .filter_map(|word| word.split('=').next().filter(|name| !name.is_empty()));
         if let Some(name) = names.find(|name| !exists(name)) {
             return Err(error(format!(
                 "neither Debian's device trees nor the last overlay has a parameter {name}"

@@ -109,7 +109,7 @@ pub(super) fn split_fields(
         _ if text.is_empty() => Vec::new(),
         " " => text
             .split([' ', '\t', '\n'])
-            .filter(|it| !it.is_empty())
+            .filter(|field| !field.is_empty())
             .map(str::to_owned)
             .collect(),
         "" => text.chars().map(String::from).collect(),
@@ -120,7 +120,7 @@ pub(super) fn split_fields(
             let gaps = regex
                 .find_all(text)
                 .map(|found| found.range())
-                .filter(|it| !it.is_empty());
+                .filter(|field| !field.is_empty());
             let mut start = 0;
             let field = |gap: std::ops::Range<usize>| {
                 text[std::mem::replace(&mut start, gap.end)..gap.start].to_owned()
