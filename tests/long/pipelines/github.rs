@@ -1,10 +1,10 @@
 //! Runs the documented workflows and the repository's action the way GitHub would.
 
-use crate::support::fixtures::fleet::{build, check, recipes, sums};
-use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::fleet::sums;
+use crate::support::fixtures::inputs::{assert_says, recipe_copy, reference, replace_in};
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::tools::act::{Repository, lint};
-use crate::support::{must, repository, run, tool};
+use crate::support::{imgbuild, must, repository, run, scratch, tool};
 
 #[test]
 fn example_workflows_pass_lint() {
@@ -26,7 +26,7 @@ fn action_builds_images() {
     fs_err::write(&workflow, text).unwrap();
     let files = ["home.toml", "home.lock"].map(|name| (name, small.join(name)));
     let repository = Repository::new(
-        &small,
+        small.imgbuild(&[]),
         &[
             (".github/workflows/images.yml", &workflow),
             ("imgbuild/action.yml", &repository().join("action.yml")),
@@ -72,7 +72,7 @@ fn action_installs_imgbuild_from_an_archive() {
         fs_err::write(&file, workflow(sum)).unwrap();
         let (recipe, lock) = (small.join("home.toml"), small.join("home.lock"));
         let repository = Repository::new(
-            &small,
+            small.imgbuild(&[]),
             &[
                 (".github/workflows/images.yml", &file),
                 ("imgbuild/action.yml", &repository().join("action.yml")),
@@ -96,27 +96,40 @@ fn action_installs_imgbuild_from_an_archive() {
 
 #[test]
 fn runners_build_a_fleet_together() {
-    let small = Small::new();
-    recipes(&small, 6, |_| 1);
-    let alone = small.join("alone");
-    must(build(&small, &alone, "1/1").arg("--public"));
-    must(&mut check(&small, &alone));
+    reference();
+    let dir = scratch();
+    let (recipes, model) = (dir.path().join("recipes"), dir.path().join("model"));
+    let model = recipe_copy(&model, "vm-1node");
+    fs_err::create_dir(&recipes).unwrap();
+    for number in 0..4 {
+        let recipe = recipes.join(format!("site-{number}.toml"));
+        fs_err::copy(&model, &recipe).unwrap();
+        fs_err::copy(model.with_extension("lock"), recipe.with_extension("lock")).unwrap();
+        replace_in(&recipe, "\"vm-1node\"", &format!("\"site-{number}\""));
+    }
+    let fleet = |line: &str| {
+        let mut fleet = imgbuild();
+        must(fleet.arg("fleet").args(line.split(' ')).current_dir(&dir))
+    };
+    fleet("build recipes --public --out alone");
+    fleet("check alone");
+
     let workflow = repository().join("docs/examples/fleet.yml");
     let repository = Repository::new(
-        &small,
+        imgbuild(),
         &[
             (".github/workflows/fleet.yml", &workflow),
             ("imgbuild/action.yml", &repository().join("action.yml")),
-            ("recipes", &small.join("recipes")),
+            ("recipes", &recipes),
         ],
     );
     let output = must(&mut repository.push(&[]));
     assert_says(&output, &["Check that every cluster is there once"]);
-    let together = small.join("together");
+    let together = dir.path().join("together");
     let merge = "mkdir \"$2\"; for one in \"$1\"/*; do cp -r \"$one/.\" \"$2\"; done";
     let shared = repository.artifacts();
     let dirs = [shared.to_str().unwrap(), together.to_str().unwrap()];
     tool("sh", &["-euc", merge, "sh", dirs[0], dirs[1]]);
-    must(&mut check(&small, &together));
-    assert_eq!(sums(&together), sums(&alone));
+    fleet("check together");
+    assert_eq!(sums(&together), sums(&dir.path().join("alone")));
 }

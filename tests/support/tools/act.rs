@@ -1,6 +1,5 @@
 //! Runs GitHub Actions workflows locally with act, using its built-in checkout and no containers.
 
-use crate::support::fixtures::small_cluster::Small;
 use crate::support::tools::conda;
 use crate::support::{must, scratch};
 use std::path::{Path, PathBuf};
@@ -28,16 +27,17 @@ const ACTIONS: [(&str, &str); 3] = [
 ];
 
 /// A simulated GitHub repository, with its secrets and variables.
-pub struct Repository<'a> {
+pub struct Repository {
     dir: tempfile::TempDir,
-    small: &'a Small,
+    imgbuild: Command,
 }
 
-impl<'a> Repository<'a> {
-    /// Creates a repository from pairs of destination and source paths.
-    pub fn new(small: &'a Small, files: &[(&str, &Path)]) -> Self {
+impl Repository {
+    /// Creates a repository from pairs of destination and source paths. Its runners get the program and
+    /// the environment of `imgbuild`.
+    pub fn new(imgbuild: Command, files: &[(&str, &Path)]) -> Self {
         let dir = scratch();
-        let this = Self { dir, small };
+        let this = Self { dir, imgbuild };
         for (name, from) in files {
             let to = this.path("repository").join(name);
             fs_err::create_dir_all(to.parent().unwrap()).unwrap();
@@ -78,14 +78,13 @@ impl<'a> Repository<'a> {
         let shared = self.artifacts();
         fs_err::create_dir_all(&shared).unwrap();
         act.args(["--env", &format!("SHARED={}", shared.display())]);
-        let imgbuild = self.small.imgbuild(&[]);
-        for (name, value) in imgbuild.get_envs() {
+        for (name, value) in self.imgbuild.get_envs() {
             if let Some(value) = value {
                 let set = format!("{}={}", name.display(), value.display());
                 act.args(["--env", &set]);
             }
         }
-        let program = Path::new(imgbuild.get_program()).parent().unwrap();
+        let program = Path::new(self.imgbuild.get_program()).parent().unwrap();
         let path = std::env::var("PATH").unwrap();
         act.env("PATH", format!("{}:{path}", program.display()));
         act.env("HOME", self.path("home")).args(options);
