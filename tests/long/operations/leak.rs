@@ -17,8 +17,8 @@ fn leaked_keys_are_rejected_after_ca_renewal() {
 
     must(&mut nodes.imgbuild("renew --ca --yes"));
     assert!(peer.gets(nodes, &health) && peer.is_accepted_as_peer(nodes, MEMBERS[1]));
-    // A node that rolls back gets its old host key back, and must remain reachable.
-    must(&mut nodes.imgbuild("deploy --rollback --node backup"));
+    let refusal = must_fail(&mut nodes.imgbuild("deploy --rollback --node backup"), 9);
+    assert_says(&refusal, &["backup cannot roll back", HOST_KEY]);
     must(&mut nodes.imgbuild("renew --ca --finish --yes"));
 
     assert_revoked(&cluster, &old);
