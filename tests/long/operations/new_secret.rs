@@ -46,7 +46,17 @@ fn interrupt_step(nodes: &Machines, line: &str, old_ca: &Path) {
     child.kill().unwrap();
     child.wait().unwrap();
     nodes.cycle_power(changed, "");
-    nodes.wait();
+    if line.ends_with("--finish") {
+        // Two of them have not booted since their certificates were replaced.
+        let expected = [
+            "trusted by etcd-0, etcd-1, etcd-2:",
+            "tolerates the failure of 1",
+        ];
+        nodes.wait_until(|report| expected.iter().all(|words| report.contains(words)));
+        must_fail(&mut nodes.imgbuild("status"), 9);
+    } else {
+        nodes.wait();
+    }
 }
 
 #[test]

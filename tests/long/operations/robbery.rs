@@ -37,15 +37,7 @@ fn keys_of_a_lost_member_are_revoked_by_the_advised_steps() {
     assert!(!thief.gets(&nodes, HEALTH));
     assert!(!status().contains("keys"), "{}", status());
 
-    let rollback = run(&mut nodes.imgbuild("deploy --rollback --yes"));
-    assert!(rollback.status.success(), "{rollback:?}");
-    let warnings = String::from_utf8(rollback.stderr).unwrap();
-    assert_says(&warnings, &["revoked keys would work again"]);
-    assert!(thief.gets(&nodes, HEALTH));
-    assert_says(&status(), &["trusted by etcd-0, etcd-1", "imgbuild deploy"]);
-    must_fail(&mut nodes.imgbuild("status"), 9);
-    // These nodes have no systemd that could restart etcd together with other changes.
-    must(&mut nodes.imgbuild("deploy --yes --reboot"));
+    let refusal = must_fail(&mut nodes.imgbuild("deploy --rollback --yes"), 9);
+    assert_says(&refusal, &["cannot roll back", "a former CA"]);
     assert!(!thief.gets(&nodes, HEALTH));
-    assert!(!status().contains("keys"), "{}", status());
 }

@@ -6,6 +6,7 @@ use super::node_files::{Activation, LayerComparison, is_metadata};
 use crate::node::{FileRole, Generation, LayerEntries};
 use crate::stage::{ChangeOutline, DeployEffect, RebootCause, RebootReason, UnitAction};
 use imgbuild_base::Digest;
+use imgbuild_cluster::{CERTIFICATES_UNTIL, trust};
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +30,8 @@ pub struct NodeChanges {
     pub(super) files: BTreeSet<String>,
     /// Directories that are created or removed with them.
     parents: BTreeSet<String>,
+    /// The new layer's marks of its trusted CAs, changed or not.
+    trust_marks: BTreeSet<String>,
     units: BTreeMap<String, UnitAction>,
     pub(super) reboot_causes: BTreeSet<RebootCause>,
     /// The changed paths in the node layer that are not for `renew` to change.
@@ -45,6 +48,7 @@ impl NodeChanges {
             other_kernel: false,
             files: BTreeSet::new(),
             parents: BTreeSet::new(),
+            trust_marks: BTreeSet::new(),
             units: BTreeMap::new(),
             reboot_causes: BTreeSet::new(),
             edits: BTreeSet::new(),
@@ -105,6 +109,7 @@ impl NodeChanges {
         self.credentials.merge(other.credentials);
         self.files.extend(other.files);
         self.parents.extend(other.parents);
+        self.trust_marks.extend(other.trust_marks);
         self.reboot_causes.extend(other.reboot_causes);
     }
 
@@ -137,11 +142,22 @@ impl NodeChanges {
         self.affected_units().into_iter().any(stops)
     }
 
+    /// Returns the files to copy into the running system, in order.
+    ///
+    /// The agent takes a mark that is older than [`CERTIFICATES_UNTIL`] for that of a former CA, so
+    /// all marks must be copied again after that file.
+    pub(super) fn list_copied_files(&self) -> BTreeSet<String> {
+        if self.files.contains(CERTIFICATES_UNTIL) {
+            &self.files | &self.trust_marks
+        } else {
+            self.files.clone()
+        }
+    }
+
     /// Returns the input of the agent's `switch`.
     pub(super) fn switch_input(&self) -> String {
-        let paths = self
-            .files
-            .union(&self.parents)
+        let paths = (&self.list_copied_files() | &self.parents)
+            .into_iter()
             .map(|path| format!("path {path}\n"));
         let units = self
             .units
@@ -193,6 +209,10 @@ impl NodeChanges {
     pub(super) fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
         self.outline.add_trust(layers);
         let [old, new] = [layers.old, &layers.new].map(LayerEntries::trusted_cas);
+        self.trust_marks = new
+            .iter()
+            .map(|key| format!("{}/{key}", trust::DIR))
+            .collect();
         if !layers.is_member() || old == new {
             return Ok(());
         }
@@ -273,8 +293,8 @@ mod tests {
     use super::*;
     use crate::deploy::generation_file::GenerationFile;
     use imgbuild_base::{Body, Epoch, Meta, Tree, TreePath};
+    use imgbuild_cluster::ETCD_USERS;
     use imgbuild_cluster::live::LIVE_RULES;
-    use imgbuild_cluster::{ETCD_USERS, trust};
 
     const UNIT: &str = "etc/systemd/system/etcd.service";
 
@@ -462,6 +482,23 @@ mod tests {
             DeployEffect::Etcd
         );
     }
+
+    #[test]
+    fn marks_of_cas_are_copied_after_a_new_expiry() {
+        let mark = format!("{}/1", trust::DIR);
+        let [before, after] = ["1", "2"].map(|until| [(CERTIFICATES_UNTIL, until), (&mark, "")]);
+        let found = changes("kernel", &before, &after).unwrap();
+        assert_eq!(found.effect, DeployEffect::Certificates);
+        assert_eq!(
+            found.switch_input(),
+            format!("path {CERTIFICATES_UNTIL}\npath {mark}\nend\n")
+        );
+        assert_eq!(
+            changes("kernel", &after, &after).unwrap().switch_input(),
+            "end\n"
+        );
+    }
+
     /// On a member, a new CA would restart etcd.
     #[test]
     fn nodes_without_etcd_accept_a_new_ca_without_a_restart() {

@@ -292,7 +292,7 @@ impl NodeDeploy<'_, '_> {
 
     /// Copies the changed files into the running system.
     fn copy_files(&self, target: &NewGeneration, number: u32) -> Result<(), AnyError> {
-        let files: Vec<String> = self.plan.changes.files.iter().cloned().collect();
+        let files = Vec::from_iter(self.plan.changes.list_copied_files());
         Ok(self
             .plan
             .node
