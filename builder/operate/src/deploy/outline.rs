@@ -4,6 +4,7 @@ use super::node_files::{LayerComparison, is_metadata};
 use crate::node::LayerEntries;
 use crate::stage::ChangeOutline;
 use imgbuild_cluster::credentials::{Credential, CredentialRecord};
+use imgbuild_cluster::is_token_key;
 
 impl ChangeOutline {
     pub(super) fn add_path(&mut self, path: &str, layers: &LayerComparison<'_>) {
@@ -17,6 +18,11 @@ impl ChangeOutline {
             &mut self.added
         } else if !layers.new.contains(path) {
             &mut self.removed
+        } else if is_token_key(path) {
+            self.notable.insert(format!(
+                "{path} is replaced, so clients with a password must log in again"
+            ));
+            return;
         } else if layers.is_reissued(path) {
             &mut self.reissued
         } else {
