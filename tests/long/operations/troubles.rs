@@ -3,7 +3,7 @@
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::paused::Halted;
-use crate::support::{build, must, must_fail, run, scratch};
+use crate::support::{build, must, run, scratch};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -52,16 +52,12 @@ fn recovers_from_interruptions_and_a_full_database() {
     write("first");
     kill_deploy_during_trial(&nodes, "etcd-1");
     write("second");
-    let error = must_fail(&mut nodes.imgbuild("deploy"), 9);
+    let output = run(&mut nodes.imgbuild("deploy"));
+    assert!(output.status.success(), "{output:?}");
     assert_says(
-        &error,
-        &[
-            "etcd-1 is running generation",
-            "--node etcd-1 --rollback`, then deploy again",
-        ],
+        &String::from_utf8_lossy(&output.stderr),
+        &["etcd-1 is running generation", "rolling it back first"],
     );
-    must(&mut nodes.imgbuild("deploy --node etcd-1 --rollback"));
-    must(&mut nodes.imgbuild("deploy"));
 
     // Kill a restore from one survivor while the members switch over, and run it again.
     must(&mut nodes.imgbuild("etcdctl put kept everywhere"));

@@ -52,7 +52,7 @@ fn attach(dir: &Path, node: &str, drives: &[(Drive, &str)]) {
 
 #[test]
 fn clones_form_a_cluster_reboot_without_their_disks_and_take_a_deploy() {
-    let _turn = boot_slots::machine();
+    let _turn = boot_slots::cluster(NODES.len());
     let (scratch, work) = (scratch(), scratch());
     let dir = scratch.path();
     let recipe = recipe_copy(dir, "vm-3node");
