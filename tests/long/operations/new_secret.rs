@@ -3,7 +3,6 @@
 
 use crate::support::fixtures::inputs::{assert_says, small_copy};
 use crate::support::nodes::client::ClientLimits;
-use crate::support::nodes::containers::eventually;
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::vm::secured_node::shell_in;
@@ -38,11 +37,14 @@ fn interrupt_step(nodes: &Machines, line: &str, old_ca: &Path) {
     };
     let before = NODES.map(|(node, _)| (node, read(node)));
     let mut child = nodes.imgbuild(line).spawn().unwrap();
-    let changed = eventually("a changed node", || {
+    // The remaining nodes take only seconds, so this must not pause.
+    let changed = loop {
         let found = before.iter().find(|(node, old)| read(node) != *old);
-        found.map(|(node, _)| *node).ok_or_else(String::new)
-    });
-    assert_eq!(child.try_wait().unwrap(), None, "{line} has ended");
+        assert_eq!(child.try_wait().unwrap(), None, "{line} has ended");
+        if let Some((node, _)) = found {
+            break *node;
+        }
+    };
     child.kill().unwrap();
     child.wait().unwrap();
     nodes.cycle_power(changed, "");
