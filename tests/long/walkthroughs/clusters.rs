@@ -34,8 +34,9 @@ fn kubeadm_3node() {
     });
     // Waiting longer than the default service timeout is covered by `late_peer`.
     cluster.command("start e2");
-    cluster.wait("e2 is healthy with e1", 600, |nodes| {
-        nodes["e1"].is_healthy() && nodes["e2"].is_healthy()
+    cluster.wait("a majority still waits for e3", 600, |nodes| {
+        let waits = |node: &&str| nodes[*node].report.contains("awaits=e3 ");
+        ["e1", "e2"].iter().all(waits)
     });
     cluster.command("start e3");
     let mut console = KUBEADM.verify(&mut cluster);
