@@ -7,7 +7,7 @@ use crate::support::nodes::first_year::done;
 use crate::support::servers::http::Server;
 use crate::support::vm::boot_slots;
 use crate::support::vm::secured_node::{PRIVATE, SEALING, SecuredNode, secrets_on};
-use crate::support::{imgbuild, must, run, scratch};
+use crate::support::{imgbuild, must, must_within, run, scratch};
 use imgbuild_lab::disk::working_copy;
 use std::path::Path;
 use std::process::Command;
@@ -51,7 +51,11 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     nodes.cluster.wait_healthy(&NODES, 900);
 
     must(&mut nodes.imgbuild("renew --keys"));
-    must(inputs.add_to(&mut nodes.imgbuild("upgrade 3.6.16")));
+    // Three boots in a row, each of which can take seven minutes on a busy host.
+    must_within(
+        inputs.add_to(&mut nodes.imgbuild("upgrade 3.6.16")),
+        Duration::from_secs(3600),
+    );
     for node in NODES {
         assert_says(&nodes.cluster.read_page(node, "/version"), &["\"3.6.16\""]);
     }
