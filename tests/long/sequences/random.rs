@@ -56,7 +56,7 @@ fn nodes_that_start_early_can_be_added() {
 }
 
 #[test]
-fn new_nodes_that_have_founded_a_second_cluster_can_be_added() {
+fn new_nodes_wait_for_a_member_that_is_off_and_can_be_added() {
     assert_holds(r#"[{"mishap": {"early-start": {"is_first_off": true}}}]"#);
 }
 

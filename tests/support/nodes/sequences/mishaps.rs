@@ -145,9 +145,14 @@ impl Owner<'_> {
             self.change_data(node, erase_directory);
         }
         if is_first_off {
-            poll("a second cluster", || {
-                Judge(self.nodes).etcdctl(1, "get account").ok()
-            })?;
+            // Together they have a quorum, and must still not found a second cluster.
+            for (name, _) in &NODES[1..] {
+                let script = "cat /run/imgbuild-founding/waiting";
+                poll("a new node to wait for the first", || {
+                    let waiting = run(&mut self.nodes.shell(name, "root", script));
+                    (waiting.stdout == b"etcd-0 silent\n").then_some(())
+                })?;
+            }
             self.switch_on(0)?;
         }
         Ok(())
