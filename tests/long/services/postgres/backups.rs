@@ -142,9 +142,7 @@ fn recovers_from_the_loss_of_all_disks() {
     for node in NODES {
         db.nodes.replace_disk(node);
     }
-    db.nodes.power_on("db-0");
-    db.nodes.power_on("db-1");
-    await_success(&db, "db-0", "etcdctl get --keys-only /");
+    found_without_db_2(&db);
     db.on("db-0", "postgres-backup set-aside");
     let recover = "imgbuild ssh db db-0 -- postgres-backup recover latest";
     assert_says(&db.fail(recover), &["have started once: start db-2"]);
@@ -169,6 +167,21 @@ fn recovers_from_the_loss_of_all_disks() {
     order(&db, "d");
     db.run(&format!("imgbuild reboot db {primary} --yes"));
     assert_eq!(db.query(ROWS), "a b c d");
+}
+
+/// db-2 tells the others that it has no data, and loses its power before its own etcd has started.
+fn found_without_db_2(db: &Database) {
+    db.nodes.power_on("db-2");
+    await_success(db, "db-2", "test -s /run/imgbuild-founding/waiting");
+    // The brackets keep this shell from stopping itself. A subshell may end before it gets the signal.
+    let hold_back = "for file in $(grep -ls 'etcd-foundin[g]' /proc/[0-9]*/cmdline); do
+        kill -STOP $(echo $file | cut -d / -f 3) || :
+    done";
+    db.on("db-2", hold_back);
+    db.nodes.power_on("db-0");
+    db.nodes.power_on("db-1");
+    await_success(db, "db-0", "etcdctl get --keys-only /");
+    db.nodes.power_off("db-2");
 }
 
 #[track_caller]
