@@ -3,10 +3,11 @@
 use crate::support::fixtures::inputs::{first_nodes, recipe_copy, replace_in};
 use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::first_year::{Year, done};
+use crate::support::program::bash::bash_in;
 use crate::support::program::json_output::message;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{imgbuild, must, scratch};
+use crate::support::{imgbuild, must, repository, scratch};
 use std::path::Path;
 use std::process::Command;
 
@@ -19,7 +20,7 @@ fn node_without_an_agent_is_flashed_once_and_then_deployed_to() {
     let _turn = boot_slots::machine();
     let dir = scratch();
     let recipe = older.recipe_copy(&dir.path().join("recipe"), "vm-3node");
-    use_first_node(older.imgbuild(), &recipe, dir.path());
+    use_first_node(with_former_work_option(&older), &recipe, dir.path());
 
     replace_in(&recipe, "[network]", "[access]\ndeploy = true\n\n[network]");
     let cluster = flash_and_start(&recipe, dir.path(), &[]);
@@ -38,6 +39,13 @@ fn node_without_an_agent_is_flashed_once_and_then_deployed_to() {
     }
     assert_data_kept(&cluster);
     cluster.quit();
+}
+
+/// The first release knows `--work-dir` as `--work`.
+fn with_former_work_option(older: &Older) -> Command {
+    let mut bash = bash_in(&repository(), r#"exec "$0" "${@/#--work-dir/--work}""#);
+    bash.arg(older.imgbuild().get_program());
+    bash
 }
 
 #[test]
