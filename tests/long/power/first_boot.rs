@@ -2,14 +2,15 @@
 //! BIOS and UEFI (`image.firmware = "hybrid"`). It boots through UEFI before the resize and through
 //! BIOS afterwards.
 
+use crate::support::fixtures::inputs::{own_recipe, replace_in};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
 use crate::support::vm::power_cut::{
     BOOT_FILE_SYSTEM, BOOT_PARTITION, Cut, FILE_SYSTEM, PARTITION, SYSTEMD, await_console, cut_off,
 };
-use crate::support::{any_image, build, must, repository, run, scratch, tool};
-use std::path::{Path, PathBuf};
+use crate::support::{any_image, build, must, run, scratch, tool};
+use std::path::Path;
 use std::process::Command;
 
 const NODE: &str = "etcd-0";
@@ -35,7 +36,9 @@ const REPORT: &str = "imgbuild: node=";
 fn node_survives_power_cuts_reboots_and_a_disk_resize() {
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
-    let recipe = hybrid();
+    let recipe = own_recipe(dir.path(), "hybrid");
+    // With its default headroom, the boot partition would not have to grow on this disk.
+    replace_in(&recipe, "[image]\n", "[image]\nboot_reserve = 'minimal'\n");
     build(recipe.to_str().unwrap(), out.path());
     check_image(&any_image(out.path()));
     let disk = work.path().join(NODE).join("disk.img");
@@ -165,10 +168,6 @@ fn check_running_node(console: &mut Console) {
 fn var_size(console: &mut Console) -> u64 {
     let size = console.run("df -B1 --output=size /var | tail -n 1");
     size.trim().parse().unwrap_or_else(|_| panic!("{size}"))
-}
-
-fn hybrid() -> PathBuf {
-    repository().join("tests/recipes/hybrid.toml")
 }
 
 /// Returns the firmware type that booted the node and the device mounted at /var.
