@@ -44,8 +44,10 @@ fn default_image_endures_steady_writes_and_a_full_disk() {
     assert_eq!(load.refusals, 0);
     assert_eq!(etcd_started(&cluster, NODE), started);
 
-    // The node has no shell. Its reserves go too, as if a service had taken them.
-    let fill = "rm .reserve lib/etcd/.reserve lib/etcd/member/wal/*.tmp; cat /dev/zero >hog || :";
+    // The node has no shell. A service has also taken the space that it could free: its reserves and
+    // its daily snapshot.
+    let fill = "rm .reserve lib/etcd/.reserve lib/etcd/member/wal/*.tmp; rm -f lib/etcd-snapshots/*
+        cat /dev/zero >hog || :";
     change_var(&mut cluster, fill);
     await_state(&mut cluster, "the disk is full");
     cluster.await_console(NODE, 0, "the disk is full. Delete unneeded files", 300);
