@@ -23,7 +23,7 @@ jobs:
     timeout-minutes: 120
     container:
       # Debian, because Ubuntu ships Chromium only as a snap. A fixed Rust, because each new one adds lints.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests create namespaces and loop devices, and mount overlays, which cannot write to another overlay.
       options: --privileged --init
       volumes:

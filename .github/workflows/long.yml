@@ -39,7 +39,7 @@ jobs:
     timeout-minutes: 360
     # The same as in ci.yml, which has the reasons.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
       volumes:
         - /dev:/dev

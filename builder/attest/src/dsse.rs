@@ -99,7 +99,8 @@ mod tests {
     use super::*;
 
     fn key() -> SigningKey {
-        let pair = minisign::KeyPair::generate_unencrypted_keypair().unwrap();
+        let pair = minisign::KeyPair::generate_unencrypted_keypair(minisign::KeyAlgorithm::Ed25519)
+            .unwrap();
         let text = pair.sk.to_box(None).unwrap().into_string();
         SigningKey::read(&text, None).unwrap()
     }

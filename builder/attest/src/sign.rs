@@ -9,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use blake2::{Blake2b512, Digest as _};
 use ed25519_dalek::{Signature, Signer as _, VerifyingKey};
+use minisign::KeyAlgorithm;
 use std::fmt;
 use std::io::Cursor;
 use std::ops::Range;
@@ -64,6 +65,8 @@ pub enum SigningKeyError {
     Secret(String),
     #[error("not a minisign public key: {0}")]
     Public(String),
+    #[error("it is a minisign key for {0}, but only Ed25519 keys are supported")]
+    Algorithm(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -95,6 +98,9 @@ impl SigningKey {
             .decode(line)
             .map(Zeroizing::new)
             .map_err(|_| secret_key_error("its second line is not base64"))?;
+        if let Ok(key) = minisign::SecretKey::from_bytes(&record) {
+            check_algorithm(key.algorithm())?;
+        }
         let record = match (record.get(KDF), passphrase) {
             (Some([0, 0]), _) => record,
             (Some(b"Sc"), None) => return Err(SigningKeyError::Passphrase),
@@ -162,6 +168,14 @@ fn unsigned_line(key: KeyId) -> String {
     format!("untrusted comment: signature by the minisign key {key}")
 }
 
+/// minisign's post-quantum public keys have the same length, and half of them are also points of the curve.
+fn check_algorithm(algorithm: KeyAlgorithm) -> Result<(), SigningKeyError> {
+    match algorithm {
+        KeyAlgorithm::Ed25519 => Ok(()),
+        other => Err(SigningKeyError::Algorithm(other.to_string())),
+    }
+}
+
 fn secret_key_error(error: impl fmt::Display) -> SigningKeyError {
     SigningKeyError::Secret(error.to_string())
 }
@@ -185,6 +199,7 @@ impl PublicKey {
         let error = |error: &dyn fmt::Display| SigningKeyError::Public(error.to_string());
         let line = text.trim().lines().last().unwrap_or_default();
         let key = minisign::PublicKey::from_base64(line).map_err(|e| error(&e))?;
+        check_algorithm(key.algorithm())?;
         let bytes = key.to_bytes();
         let point = bytes.get(POINT).and_then(|point| point.try_into().ok());
         let point: &[u8; 32] = point.ok_or_else(|| error(&"it is too short"))?;
@@ -253,7 +268,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn pair() -> (SigningKey, PublicKey) {
-        let pair = minisign::KeyPair::generate_unencrypted_keypair().unwrap();
+        let pair = minisign::KeyPair::generate_unencrypted_keypair(KeyAlgorithm::Ed25519).unwrap();
         let text = pair.sk.to_box(None).unwrap().into_string();
         let key = SigningKey::read(&text, None).unwrap();
         let public = PublicKey::read(&pair.pk.to_box().unwrap().into_string()).unwrap();
@@ -305,7 +320,11 @@ mod tests {
 
     #[test]
     fn encrypted_key_requires_its_passphrase() {
-        let pair = minisign::KeyPair::generate_encrypted_keypair(Some("word".to_owned())).unwrap();
+        let pair = minisign::KeyPair::generate_encrypted_keypair(
+            KeyAlgorithm::Ed25519,
+            Some("word".to_owned()),
+        )
+        .unwrap();
         let text = pair.sk.to_box(None).unwrap().into_string();
         assert_eq!(
             SigningKey::read(&text, None).unwrap_err(),
@@ -323,7 +342,7 @@ mod tests {
     /// minisign 0.11 creates such keys with `-W`.
     #[test]
     fn accepts_key_without_checksum_but_rejects_corrupt_key() {
-        let pair = minisign::KeyPair::generate_unencrypted_keypair().unwrap();
+        let pair = minisign::KeyPair::generate_unencrypted_keypair(KeyAlgorithm::Ed25519).unwrap();
         let mut record = pair.sk.to_bytes();
         record[126..].fill(0);
         let file = |record: &[u8]| format!("untrusted comment: x\n{}\n", STANDARD.encode(record));
@@ -333,6 +352,15 @@ mod tests {
         record[70] ^= 1;
         let damaged = SigningKey::read(&file(&record), None).unwrap_err();
         assert_eq!(damaged, SigningKeyError::Secret("it is damaged".to_owned()));
+    }
+
+    #[test]
+    fn rejects_post_quantum_keys() {
+        let pair = minisign::KeyPair::generate_unencrypted_keypair(KeyAlgorithm::SlhDsa).unwrap();
+        let expected = SigningKeyError::Algorithm(KeyAlgorithm::SlhDsa.to_string());
+        let secret = pair.sk.to_box(None).unwrap().into_string();
+        assert_eq!(SigningKey::read(&secret, None).unwrap_err(), expected);
+        assert_eq!(PublicKey::read(&pair.pk.to_base64()).unwrap_err(), expected);
     }
 
     #[test]

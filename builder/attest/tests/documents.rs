@@ -49,12 +49,8 @@ fn bom() -> Bom {
                 "raspi-firmware" => [("start.elf".to_owned(), Digest::of(b"elf"))].into(),
                 _ => Default::default(),
             },
-            source: Some(SourcePackage::new(
-                Some("glibc (1:2.41-1)"),
-                "libc6",
-                "2.41-12",
-            ))
-            .filter(|_| material.name == "libc6"),
+            source: (material.name == "libc6")
+                .then(|| SourcePackage::new(Some("glibc (1:2.41-1)"), "libc6", "2.41-12")),
             material,
         })
         .collect();
@@ -71,7 +67,7 @@ fn bom() -> Bom {
 }
 
 fn schema(text: &str) -> jsonschema::Resource {
-    jsonschema::Resource::from_contents(serde_json::from_str(text).unwrap()).unwrap()
+    jsonschema::Resource::from_contents(serde_json::from_str(text).unwrap())
 }
 
 /// Builds a validator from the published CycloneDX 1.6 schema and the schemas that it references.
@@ -80,10 +76,13 @@ fn validator() -> jsonschema::Validator {
     let whole = include_str!("schemas/bom-1.6.schema.json");
     let licences = schema(include_str!("schemas/spdx.schema.json"));
     let signatures = schema(include_str!("schemas/jsf-0.82.schema.json"));
+    let referenced = jsonschema::Registry::new()
+        .extend([(at("spdx"), licences), (at("jsf-0.82"), signatures)])
+        .and_then(|registry| registry.prepare())
+        .unwrap();
     jsonschema::options()
         .should_validate_formats(true)
-        .with_resource(at("spdx"), licences)
-        .with_resource(at("jsf-0.82"), signatures)
+        .with_registry(&referenced)
         .build(&serde_json::from_str(whole).unwrap())
         .unwrap()
 }
@@ -93,7 +92,7 @@ fn assert_valid(bom: &Value) {
     let validator = validator();
     let errors: Vec<String> = validator
         .iter_errors(bom)
-        .map(|error| format!("{}: {error}", error.instance_path))
+        .map(|error| format!("{}: {error}", error.instance_path()))
         .collect();
     assert!(errors.is_empty(), "{errors:#?}");
 }

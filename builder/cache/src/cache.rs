@@ -62,8 +62,7 @@ impl Cache {
     /// Returns [`CacheError::Setup`] if initialisation fails, and [`CacheError::Faulty`] for an
     /// unusable address, such as a bucket without credentials.
     pub fn open(options: CacheOptions, events: &Events) -> Result<Self, CacheError> {
-        // The provider may already be installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        imgbuild_fetch::install_tls_provider();
         let places = options.addresses.iter().map(|address| {
             Storage::open(address).map_err(|error| CacheError::Faulty {
                 address: Box::new(address.clone()),

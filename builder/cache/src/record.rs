@@ -99,7 +99,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn key() -> SigningKey {
-        let pair = minisign::KeyPair::generate_unencrypted_keypair().unwrap();
+        let pair = minisign::KeyPair::generate_unencrypted_keypair(minisign::KeyAlgorithm::Ed25519)
+            .unwrap();
         SigningKey::read(&pair.sk.to_box(None).unwrap().into_string(), None).unwrap()
     }
 

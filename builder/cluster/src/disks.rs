@@ -78,7 +78,7 @@ fn add_units(layer: &mut LayerTree, disk: &DataDisk) -> Result<(), ComposeNodeEr
     let service = format!("imgbuild-disk-{}.service", disk.name);
     let mount = format!("{}.mount", escaped(disk.path.as_str()));
     let values = context! {
-        service,
+        service => &service,
         name => disk.name.as_str(),
         path => disk.path.absolute(),
         parent => mounts::quote_parent(&disk.path),

@@ -45,9 +45,9 @@ pub fn render_wrapper(
     };
     TEMPLATE.render(context! {
         endpoint,
-        cacert => files.ca,
-        cert => files.client_cert,
-        key => files.client_key,
+        cacert => &files.ca,
+        cert => &files.client_cert,
+        key => &files.client_key,
         program => plain_path(&program, "the directory of etcd's binaries")?,
     })
 }

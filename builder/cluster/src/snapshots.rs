@@ -113,9 +113,9 @@ pub(crate) fn add(
         data => data_dir::persistent_path(&node.etcd.data_dir)?,
         log => data_dir::resolve_log_dir(node.etcd),
         endpoint => if url.is_empty() { String::new() } else { node.https_url(CLIENT_PORT) },
-        cacert => files.ca,
-        cert => files.client_cert,
-        key => files.client_key,
+        cacert => &files.ca,
+        cert => &files.client_cert,
+        key => &files.client_key,
         url,
     };
     layer.add_text(&format!("{PROGRAM}.conf"), SETTINGS.render(values.clone())?)?;

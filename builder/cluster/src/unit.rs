@@ -59,7 +59,7 @@ pub fn render_unit(
         name => node.name.as_str(),
         cluster => recipe.cluster.name.as_str(),
         environment,
-        environment_file => config.environment_file,
+        environment_file => config.environment_file.as_deref(),
         prestart,
         limits_environment => format!("{}/environment", limits::OUTPUT),
         exec => exec.join(" \\\n    "),

@@ -48,7 +48,12 @@ fn read_headers<H: FileHeader<Endian = LittleEndian>>(
         (object::elf::EM_X86_64, 64) => Arch::Amd64,
         (object::elf::EM_AARCH64, 64) => Arch::Arm64,
         (object::elf::EM_ARM, 32) => Arch::Armhf,
-        _ => return Err(ElfError::Machine { machine, bits }),
+        _ => {
+            return Err(ElfError::Machine {
+                machine: machine.0,
+                bits,
+            });
+        }
     };
     let segments = header.program_headers(endian, bytes).map_err(bad)?;
     let names_a_loader = |segment: &H::ProgramHeader| segment.p_type(endian) == PT_INTERP;

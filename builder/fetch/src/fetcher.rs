@@ -11,6 +11,7 @@ use crate::outage::Outages;
 use crate::registry::{self, Repository, Session, Sessions};
 use crate::sink::{MemoryFile, MemorySink, PartialFile, Sink, ToFile};
 use crate::throttle::Throttles;
+use crate::tls::install_tls_provider;
 use crate::unverified::Unverified;
 use bytes::Bytes;
 use imgbuild_base::Events;
@@ -38,8 +39,7 @@ impl Fetcher {
     /// Sets up the runtime without making any requests. Like all other methods here, this must not
     /// be called from within an async runtime.
     pub fn new(options: FetchOptions, events: &Events) -> Result<Self, FetchError> {
-        // This only fails if a provider is already installed, which is fine.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        install_tls_provider();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .thread_name("fetch")

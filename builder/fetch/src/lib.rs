@@ -57,6 +57,7 @@ mod registry;
 mod registry_paths;
 mod sink;
 mod throttle;
+mod tls;
 mod unverified;
 
 pub use error::{Attempt, FetchError, ItemError, MirrorFault, RegistryStep};
@@ -68,4 +69,5 @@ pub use options::FetchOptions;
 pub use registry::Repository;
 pub use registry_paths::RegistryPaths;
 pub use sink::{PartialFile, Sink};
+pub use tls::install_tls_provider;
 pub use unverified::Unverified;

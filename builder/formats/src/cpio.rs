@@ -209,7 +209,7 @@ fn parse_header(bytes: &[u8]) -> Option<[u32; 13]> {
         return None;
     }
     let mut numbers = [0; 13];
-    for (number, digits) in numbers.iter_mut().zip(digits.chunks_exact(8)) {
+    for (number, digits) in numbers.iter_mut().zip(digits.as_chunks::<8>().0) {
         *number = u32::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok()?;
     }
     Some(numbers)

@@ -16,12 +16,12 @@ pub enum Library {
 }
 
 /// The version of the `liblzma-sys` crate, which vendors liblzma.
-const LIBLZMA_SYS: &str = "0.4.9";
+const LIBLZMA_SYS: &str = "0.4.11";
 /// The version of the `zlib-rs` crate.
-const ZLIB_RS: &str = "0.6.8";
+const ZLIB_RS: &str = "0.6.10";
 
 impl Library {
-    /// Returns the name and version, such as `zstd 1.5.7`.
+    /// Returns the name and version, such as `zstd 1.6.0`.
     pub fn version(self) -> String {
         match self {
             Self::Zstd => format!("zstd {}", zstd::zstd_safe::version_string()),

@@ -13,7 +13,6 @@ use crate::validity::to_date_time;
 use crate::{Certificate, ClusterSecret, KeptKey, KeyKind, KeyLabel, PrivateText};
 use imgbuild_base::{AnyError, ClusterName, Digest, Epoch, Failure};
 use rcgen::{CertificateParams, DistinguishedName, DnType, IsCa, KeyIdMethod, SigningKey as _};
-use rsa::RsaPublicKey;
 use rsa::pkcs8::DecodePublicKey as _;
 use rsa::traits::PublicKeyParts as _;
 use std::collections::BTreeSet;
@@ -82,7 +81,7 @@ impl BootKey {
     }
 
     fn new(certificate: Certificate, private: Option<&str>) -> Result<Self, AnyError> {
-        if public_key(&certificate).is_none_or(|key| key.n().bits() != 2048) {
+        if public_key(&certificate).is_none_or(|key| key.n().bit_width() != 2048) {
             return Err(unusable_key_error("the certificate is not for RSA with 2048 bits, the only kind that all firmware supports")
                 .hint("create a pair with `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=boot -keyout boot.key -out boot.crt`"));
         }
@@ -261,8 +260,8 @@ impl BootKeys {
     }
 }
 
-fn public_key(certificate: &Certificate) -> Option<RsaPublicKey> {
-    RsaPublicKey::from_public_key_der(parse_der(certificate.der()).ok()?.public_key().raw).ok()
+fn public_key(certificate: &Certificate) -> Option<rsa::PublicKey> {
+    rsa::PublicKey::from_public_key_der(parse_der(certificate.der()).ok()?.public_key().raw).ok()
 }
 
 /// Verifies a signature created by [`BootKeys::sign`].

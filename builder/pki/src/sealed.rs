@@ -1,6 +1,11 @@
 //! Encryption in the age format (age-encryption.org/v1), to age or SSH keys or to a passphrase.
 //! Files are interoperable with the `age` tool in both directions.
 
+#![expect(
+    deprecated,
+    reason = "owners have X25519 and SSH keys, and the nodes' age knows no others"
+)]
+
 use crate::PrivateText;
 use age::armor::{ArmoredReader, ArmoredWriter, Format};
 use age::secrecy::SecretString;
@@ -306,7 +311,7 @@ impl IdentityFile {
         if keys.is_empty() {
             Err(failed(IdentityError::Unknown))
         } else {
-            Ok(keys)
+            Ok(keys.into_iter().map(|key| key as _).collect())
         }
     }
 }

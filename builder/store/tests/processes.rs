@@ -62,7 +62,7 @@ fn play(part: &str, path: &Path) {
             partial.flush().unwrap();
             let scratch = store.scratch().unwrap();
             fs_err::write(scratch.path().join("output"), "x").unwrap();
-            for piece in 0.. {
+            for piece in 0..u64::MAX {
                 stream.write_all(&[b'x'; 100_000]).unwrap();
                 patched.write_all(&[b'y'; 100_000]).unwrap();
                 if piece == 10 {

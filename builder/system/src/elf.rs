@@ -26,9 +26,9 @@ pub(crate) struct DynamicSection {
 /// Returns the ELF machine type for an architecture.
 pub(crate) const fn machine_type(arch: Arch) -> u16 {
     match arch {
-        Arch::Amd64 => EM_X86_64,
-        Arch::Arm64 => EM_AARCH64,
-        Arch::Armhf => EM_ARM,
+        Arch::Amd64 => EM_X86_64.0,
+        Arch::Arm64 => EM_AARCH64.0,
+        Arch::Armhf => EM_ARM.0,
     }
 }
 
@@ -47,7 +47,7 @@ fn read_dynamic<E: FileHeader<Endian = Endianness>>(bytes: &[u8]) -> Option<Dyna
     let header = E::parse(bytes).ok()?;
     let endian = header.endian().ok()?;
     let mut found = DynamicSection {
-        machine: header.e_machine(endian),
+        machine: header.e_machine(endian).0,
         ..DynamicSection::default()
     };
     for segment in header.program_headers(endian, bytes).ok()? {
@@ -61,7 +61,7 @@ fn read_dynamic<E: FileHeader<Endian = Endianness>>(bytes: &[u8]) -> Option<Dyna
     let mut left = bytes.len();
     for entry in entries {
         let tags = [DT_NEEDED, DT_RPATH, DT_RUNPATH, DT_SONAME];
-        if !entry.tag32(endian).is_some_and(|tag| tags.contains(&tag)) {
+        if !tags.contains(&entry.tag(endian)) {
             continue;
         }
         let Ok(text) = entry.string(endian, strings) else {
@@ -69,10 +69,10 @@ fn read_dynamic<E: FileHeader<Endian = Endianness>>(bytes: &[u8]) -> Option<Dyna
         };
         left = left.checked_sub(text.len())?;
         let text = String::from_utf8_lossy(text).into_owned();
-        match entry.tag32(endian) {
-            Some(DT_NEEDED) => found.needed.push(text),
-            Some(DT_SONAME) => found.name = Some(text),
-            Some(DT_RPATH | DT_RUNPATH) => {
+        match entry.tag(endian) {
+            DT_NEEDED => found.needed.push(text),
+            DT_SONAME => found.name = Some(text),
+            DT_RPATH | DT_RUNPATH => {
                 found.search.extend(text.split(':').map(str::to_owned));
             }
             _ => {}

@@ -6,7 +6,7 @@ use crate::support::{imgbuild, must, must_fail, run, scratch, unsquash};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt as _;
@@ -293,7 +293,7 @@ fn describe(file: &Path) -> String {
 /// Returns a recipe's sections with random files, units, users and settings.
 fn draw_sections(rng: &mut StdRng) -> String {
     let sections = (0..12).filter_map(|index| {
-        let value = rng.gen_range(0..3u8).checked_sub(1)?;
+        let value = rng.random_range(0..3u8).checked_sub(1)?;
         Some(match index % 6 {
             0 => format!("[[file]]\npath = \"/etc/d{index}/file\"\ncontent = \"{value}\""),
             1 => format!("[[file]]\npath = \"/etc/mode{index}\"\ncontent = \"a\"\nmode = \"06{}0\"", value * 4),

@@ -140,8 +140,8 @@ impl Repository {
 
     fn sign(&self, dir: &Path, release: &str) {
         let signer = &self.key.secret_subkeys[0].key;
-        let rng = StdRng::seed_from_u64(3);
-        let signed = CleartextSignedMessage::sign(rng, release, signer, &Password::empty());
+        let mut rng = StdRng::seed_from_u64(3);
+        let signed = CleartextSignedMessage::sign(&mut rng, release, signer, &Password::empty());
         let armored = signed.unwrap().to_armored_bytes(ArmorOptions::default());
         fs_err::write(dir.join("InRelease"), armored.unwrap()).unwrap();
     }
@@ -152,7 +152,7 @@ impl Repository {
         let release = release(&self.dir, "", &["Packages"], until);
         fs_err::write(self.file("Release"), &release).unwrap();
         let signature = DetachedSignature::sign_binary_data(
-            StdRng::seed_from_u64(4),
+            &mut StdRng::seed_from_u64(4),
             &self.key.secret_subkeys[0].key,
             &Password::empty(),
             HashAlgorithm::Sha512,

@@ -36,7 +36,7 @@ pub fn key(seed: u64) -> SignedSecretKey {
         .subkey(subkey)
         .build()
         .unwrap()
-        .generate(StdRng::seed_from_u64(seed))
+        .generate(&mut StdRng::seed_from_u64(seed))
         .unwrap()
 }
 
@@ -271,8 +271,8 @@ impl Archive {
                 self.arch
             );
             let signer = &self.key.secret_subkeys[0].key;
-            let rng = StdRng::seed_from_u64(3);
-            let signed = CleartextSignedMessage::sign(rng, &text, signer, &Password::empty());
+            let mut rng = StdRng::seed_from_u64(3);
+            let signed = CleartextSignedMessage::sign(&mut rng, &text, signer, &Password::empty());
             let armored = signed.unwrap().to_armored_bytes(ArmorOptions::default());
             fs_err::write(dir.join("InRelease"), armored.unwrap()).unwrap();
         }

@@ -111,7 +111,7 @@ fn tls_config(dir: &Path, names: &[&str]) -> ServerConfig {
     issue("sites", &options);
     let certificate = CertificateDer::from_pem_file(dir.join("sites.crt")).unwrap();
     let key = PrivateKeyDer::from_pem_file(dir.join("sites.key")).unwrap();
-    ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ServerConfig::builder_with_provider(imgbuild_fetch::install_tls_provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

@@ -39,7 +39,7 @@ pub(super) fn add(
 ) -> Result<(), ComposeNodeError> {
     if supports_etcd_version(recipe) {
         let cluster = recipe.cluster.name.as_str();
-        let text = CONFIGURATION.render(context! { cluster, endpoints })?;
+        let text = CONFIGURATION.render(context! { cluster, endpoints => endpoints.to_vec() })?;
         layer.add_text("kubeadm/kubeadm.yaml", text)?;
     }
     let label = KeyLabel::new(["admin", API_SERVER]);

@@ -8,6 +8,7 @@ use imgbuild_recipe::resolved::{BundleKind, Firewall, FirewallRule, Network, Nod
 use imgbuild_recipe::values::{ListenAddress, OpenPort, link_name};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use minijinja::context;
+use minijinja::value::Serde;
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -325,8 +326,8 @@ fn render_ruleset(
     let masquerades = firewall.forward.iter().any(|rule| rule.masquerade);
     RULESET.render(context! {
         node => node.name.as_str(),
-        input => rules,
-        forward => forward_rules(recipe, &node.network, firewall),
+        input => Serde(rules),
+        forward => Serde(forward_rules(recipe, &node.network, firewall)),
         containers => firewall.containers.then(|| [&ENGINES[..], &PODS].concat()),
         pods => PODS,
         own_interfaces => external_interfaces(&node.network),

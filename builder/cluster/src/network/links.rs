@@ -110,7 +110,7 @@ pub(super) fn render_files(
                 // interface.
                 let large = parent_mtu(&all, link.interface).is_some();
                 let mtu = (large && link.mtu.is_none()).then(|| Mtu::ETHERNET.get());
-                let text = VLAN.render(context! { name => name, mtu, id => vlan.get() })?;
+                let text = VLAN.render(context! { name => &name, mtu, id => vlan.get() })?;
                 files.push((format!("10-{name}.netdev"), text));
                 Vec::new()
             }
@@ -215,7 +215,7 @@ fn render_network_file(
         mtu => mtu.or(cloud.map(|cloud| cloud.mtu)),
         interface => name,
         mac => mac.map(|mac| mac.to_string()),
-        vlans,
+        vlans => vlans.to_vec(),
         wireless,
         no_cards => network.bundles.iter().any(|bundle| {
             bundle.name == *link.interface && bundle.interfaces.is_empty()

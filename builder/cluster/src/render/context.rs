@@ -8,7 +8,7 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Node};
 use imgbuild_recipe::values::{Var, Vars, link_name};
 use ipnet::IpNet;
-use minijinja::Value;
+use minijinja::value::Serde;
 use std::net::IpAddr;
 
 type ContextItem = items::TemplateItem<SecretRef>;
@@ -235,6 +235,6 @@ fn var_item(value: &Var) -> ContextItem {
     match value {
         Var::List(items) => ContextItem::List(items.iter().map(var_item).collect()),
         Var::Table(entries) => vars_item(entries),
-        scalar => ContextItem::Value(Value::from_serialize(scalar)),
+        scalar => ContextItem::Value(Serde(scalar).into()),
     }
 }

@@ -9,7 +9,7 @@ pub(super) fn register(environment: &mut Environment<'_>) {
 }
 
 fn call_method(
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     value: &Value,
     name: &str,
     args: &[Value],

@@ -27,12 +27,16 @@ pub(super) fn rewrite_instruction<'s>(
         I::CompareAndPreserve(operator) if format!("{operator:?}").starts_with(['L', 'G']) => {
             after("__ordered")
         }
-        I::Div | I::IntDiv => after("__divisible"),
         I::Rem => vec![filter("__remainder", 2)],
         I::In => after("__searchable"),
         I::Slice => vec![filter("__forwards", 4), I::UnpackList(4), I::Slice],
         I::GetAttr(_) => vec![filter("__or_empty", 1), instruction.clone()],
         I::GetItem => vec![I::Swap, filter("__or_empty", 1), I::Swap, I::GetItem],
+        // Tuples are lists. minijinja would also allocate a repeated tuple at once, whatever its size.
+        I::BuildTuple(count) => vec![I::BuildList(*count)],
+        I::LoadConst(value) if value.kind() == ValueKind::Seq => {
+            vec![I::LoadConst(values::to_nested_lists(value))]
+        }
         I::EmitRaw(text) => vec![
             I::LoadConst(Value::from_safe_string((*text).to_owned())),
             I::Emit,
@@ -43,11 +47,10 @@ pub(super) fn rewrite_instruction<'s>(
 
 /// Adds the filters that [`rewrite_instruction`] uses, and the way values are printed.
 pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSession>) {
-    let all: [(&str, OperandFilter); 5] = [
+    let all: [(&str, OperandFilter); 4] = [
         ("__measured", charge_left_operand),
         ("__texts", operands_to_text),
         ("__ordered", make_comparable),
-        ("__divisible", make_divisor_positive),
         ("__searchable", check_searchable),
     ];
     for (name, operands) in all {
@@ -154,23 +157,8 @@ fn normalize_slice(
     ])
 }
 
-/// Makes the divisor positive, because only then does minijinja round down.
-fn make_divisor_positive(_: &RenderSession, operands: [Value; 2]) -> Result<[Value; 2], Error> {
-    let negate = |value: Value| match values::to_number(&value) {
-        Some(number) if !value.is_integer() => Value::from(-number),
-        _ => value
-            .as_i64()
-            .map_or(value, |number| Value::from(-i128::from(number))),
-    };
-    match values::to_number(&operands[1]) {
-        Some(0.0) => Err(invalid_operation("division by zero")),
-        Some(..0.0) => Ok(operands.map(negate)),
-        _ => Ok(operands),
-    }
-}
-
 /// Python's `%`: formats text, or gives a remainder with the sign of the divisor.
-fn remainder(state: &State<'_, '_>, left: Value, right: Value) -> Result<Value, Error> {
+fn remainder(state: &mut State<'_, '_>, left: Value, right: Value) -> Result<Value, Error> {
     if left.kind() == ValueKind::String {
         let arguments = if values::is_list(&right) {
             right.try_iter()?.collect()

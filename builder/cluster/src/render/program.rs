@@ -7,9 +7,8 @@
 use super::source::PreparedTemplate;
 use super::{limits, operators};
 use minijinja::machinery::{
-    CodeGenerator, Instruction, Instructions, Vm, make_string_output, parse,
+    CodeGenerator, Instruction, Instructions, eval, make_string_output, parse,
 };
-use minijinja::syntax::SyntaxConfig;
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, Value};
 
 const NAME: &str = "<template>";
@@ -20,7 +19,7 @@ pub(super) fn run(
     context: Value,
 ) -> Result<String, Error> {
     let mut generator = CodeGenerator::new(NAME, &source.text);
-    generator.compile_stmt(&parse(&source.text, NAME, SyntaxConfig, source.whitespace)?);
+    generator.compile_stmt(&parse(&source.text, NAME, source.syntax.clone())?);
     let (mut main, mut blocks) = generator.finish();
     for code in blocks.values_mut().chain([&mut main]) {
         rewrite_instructions(code);
@@ -28,7 +27,8 @@ pub(super) fn run(
 
     // The budget limits the size of the text while it grows.
     let mut text = String::new();
-    let result = Vm::new(environment).eval(
+    let result = eval(
+        environment,
         &main,
         context,
         &blocks,
@@ -38,7 +38,8 @@ pub(super) fn run(
     if text.len() > limits::OUTPUT {
         return Err(ErrorKind::WriteFailure.into());
     }
-    result.map(|_| text)
+    result?;
+    Ok(text)
 }
 
 fn rewrite_instructions(code: &mut Instructions<'_>) {

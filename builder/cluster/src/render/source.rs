@@ -1,7 +1,8 @@
 //! Prepares a template's text for minijinja: the line of options, whitespace and literals.
 
+use crate::template::verbatim_syntax;
 use imgbuild_recipe::RecipeErrors;
-use minijinja::machinery::{Token, WhitespaceConfig, tokenize};
+use minijinja::machinery::{Token, tokenize};
 use minijinja::syntax::SyntaxConfig;
 use std::ops::Range;
 
@@ -17,7 +18,7 @@ type SpannedToken<'s> = (Token<'s>, Range<usize>);
 
 pub(super) struct PreparedTemplate {
     pub(super) text: String,
-    pub(super) whitespace: WhitespaceConfig,
+    pub(super) syntax: SyntaxConfig,
     /// In order, without overlaps.
     edits: Vec<TextEdit>,
 }
@@ -30,17 +31,17 @@ pub(super) fn normalize_line_endings(source: &str) -> String {
 impl PreparedTemplate {
     pub(super) fn new(name: &str, source: &str) -> Result<Self, RecipeErrors> {
         let header = TemplateHeader::parse(name, source)?;
-        let whitespace = WhitespaceConfig {
-            keep_trailing_newline: false,
-            lstrip_blocks: header.lstrip_blocks.unwrap_or(false),
-            trim_blocks: header.trim_blocks.unwrap_or(true),
-        };
+        let syntax = SyntaxConfig::builder()
+            .lstrip_blocks(header.lstrip_blocks.unwrap_or(false))
+            .trim_blocks(header.trim_blocks.unwrap_or(true))
+            .build()
+            .expect("the default delimiters are valid");
         let tokens = read_tokens(source);
         let mut edits = vec![(0..header.length, "")];
         edits.extend(unfold_literals(&tokens));
         edits.extend(rewrite_python_escapes(source, &tokens));
         edits.extend(keep_breaks_after_raw(source, &tokens));
-        if whitespace.trim_blocks && header.lstrip_blocks.is_none() {
+        if syntax.trim_blocks() && header.lstrip_blocks.is_none() {
             edits.extend(unindent_tag_lines(source, &tokens));
         }
         edits.sort_by_key(|(range, _)| range.start);
@@ -53,7 +54,7 @@ impl PreparedTemplate {
         text.push_str(&source[copied..]);
         Ok(Self {
             text,
-            whitespace,
+            syntax,
             edits,
         })
     }
@@ -73,9 +74,6 @@ impl PreparedTemplate {
 
     /// Ends a result with at least as many line breaks as its template, as Ansible does.
     pub(super) fn restore_trailing_newlines(&self, result: String) -> String {
-        if self.whitespace.keep_trailing_newline {
-            return result;
-        }
         let breaks = |text: &str| text.len() - text.trim_end_matches('\n').len();
         let missing = breaks(&self.text).saturating_sub(breaks(&result));
         result + &"\n".repeat(missing)
@@ -129,11 +127,7 @@ impl TemplateHeader {
 
 /// Returns the tokens before the first syntax error, which the parser reports.
 fn read_tokens(source: &str) -> Vec<SpannedToken<'_>> {
-    let untrimmed = WhitespaceConfig {
-        keep_trailing_newline: true,
-        ..WhitespaceConfig::default()
-    };
-    tokenize(source, false, SyntaxConfig, untrimmed)
+    tokenize(source, false, verbatim_syntax())
         .map_while(Result::ok)
         .map(|(token, span)| (token, span.start_offset as usize..span.end_offset as usize))
         .collect()
@@ -167,6 +161,8 @@ fn unfold_literals(tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
                     | T::Div
                     | T::FloorDiv
                     | T::Mod
+                    | T::Eq
+                    | T::Ne
                     | T::Lt
                     | T::Lte
                     | T::Gt

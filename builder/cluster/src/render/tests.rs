@@ -212,7 +212,12 @@ fn limits_work_and_output() {
             "{% for a in range(99999) %}{{ 'x' * 9999 }}{% endfor %}",
             "larger than 16 MiB",
         ),
-        ("{{ ([1] * 999999999999) | list }}", "the evaluation limit"),
+        ("{{ ([1] * 99999999) | list }}", "the evaluation limit"),
+        (
+            "{% for a in (1,) * 99999999 %}{% endfor %}",
+            "the evaluation limit",
+        ),
+        ("{{ ([1] * 999999999999) | list }}", "is too large"),
         (
             "{% set ns = namespace(s='x') %}{% for a in range(60) %}{% set ns.s = ns.s ~ ns.s %}{% endfor %}",
             "the evaluation limit",
@@ -238,6 +243,21 @@ fn limits_work_and_output() {
     ] {
         let (_, text) = expect_failure(source, render_masked(source));
         assert!(text.contains(expected), "{source}: {text}");
+    }
+}
+
+#[test]
+fn tuples_are_lists() {
+    for condition in [
+        "[1] + (2, 3) * 2 == [1, 2, 3, 2, 3]",
+        "[(1, (2,))] == [[1, [2]]]",
+        "(1 + 1, 3) == [2, 3]",
+        "['a', 1] in {'a': 1}.items()",
+        "{'a': 1} | dictsort == [['a', 1]]",
+        "[1] | zip([2]) | first + [3] == [1, 2, 3]",
+    ] {
+        let rendered = render_masked(&format!("{{{{ {condition} }}}}")).unwrap();
+        assert_eq!(rendered.text, "true", "{condition}");
     }
 }
 

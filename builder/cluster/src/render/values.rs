@@ -27,6 +27,14 @@ pub(super) fn is_list(value: &Value) -> bool {
     matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable)
 }
 
+/// Replaces tuples and iterators with lists, at all levels outside of maps.
+pub(super) fn to_nested_lists(value: &Value) -> Value {
+    match value.try_iter() {
+        Ok(items) if is_list(value) => items.map(|item| to_nested_lists(&item)).collect(),
+        _ => value.clone(),
+    }
+}
+
 pub(super) fn to_number(value: &Value) -> Option<f64> {
     value.clone().try_into().ok()
 }
@@ -44,7 +52,7 @@ pub(super) fn map_entries(map: &Value) -> Result<Vec<(Value, Value)>, Error> {
 pub(super) fn sort_map(map: &Value) -> Result<Value, Error> {
     let mut entries = map_entries(map)?;
     entries.sort_by(|(one, _), (other, _)| one.cmp(other));
-    Ok(entries.into_iter().collect())
+    Ok(Value::from_pairs(entries))
 }
 
 /// Refuses values that have no order between them. minijinja would order them by their types.

@@ -343,8 +343,8 @@ fn is_unexpired(key: &impl KeyDetails, statement: &Signature, now: Epoch) -> boo
 
 /// Returns the key's expiry as a Unix timestamp.
 fn expiry_time(key: &impl KeyDetails, statement: &Signature) -> Option<u64> {
-    let lifetime = statement.key_expiration_time()?.as_secs();
-    (lifetime != 0).then(|| u64::from(key.created_at().as_secs()) + u64::from(lifetime))
+    let lifetime = statement.key_expiration_time()?.as_secs()?;
+    Some(u64::from(key.created_at().as_secs()) + u64::from(lifetime))
 }
 
 /// Whether a signature was made before `now`, has not expired, and has no unknown critical
@@ -354,7 +354,7 @@ pub(super) fn in_force(sig: &Signature, now: Epoch) -> bool {
         return false;
     };
     let made = u64::from(made);
-    let lifetime = sig.signature_expiration_time().map_or(0, |d| d.as_secs());
+    let lifetime = sig.signature_expiration_time().and_then(|d| d.as_secs());
     let understood = sig.config().is_some_and(|config| {
         config.hashed_subpackets().all(|packet| {
             let unknown = matches!(
@@ -366,7 +366,7 @@ pub(super) fn in_force(sig: &Signature, now: Epoch) -> bool {
     });
     understood
         && made <= now.seconds()
-        && (lifetime == 0 || now.seconds() < made + u64::from(lifetime))
+        && lifetime.is_none_or(|lifetime| now.seconds() < made + u64::from(lifetime))
 }
 
 #[cfg(test)]

@@ -208,7 +208,7 @@ fn own_key(seed: u64) -> SignedSecretKey {
         .subkey(subkey)
         .build()
         .unwrap()
-        .generate(StdRng::seed_from_u64(seed))
+        .generate(&mut StdRng::seed_from_u64(seed))
         .unwrap()
 }
 
@@ -327,7 +327,7 @@ fn rejects_weak_hashes() {
         .primary_user_id("Old mirror <mirror@example.org>".into())
         .build()
         .unwrap()
-        .generate(StdRng::seed_from_u64(4))
+        .generate(&mut StdRng::seed_from_u64(4))
         .unwrap();
     let judge = |hash| {
         let signed = sign(&text(""), &key.primary_key, hash);

@@ -224,7 +224,7 @@ impl<'a, S: Source + ?Sized> FatReader<'a, S> {
         let shown = path.map(ToString::to_string).unwrap_or_default();
         let bytes = self.read_raw_entries(&shown, cluster)?;
         let mut long = LongName::default();
-        for entry in bytes.chunks_exact(ENTRY) {
+        for entry in bytes.as_chunks::<ENTRY>().0 {
             match (entry[0], entry[11]) {
                 (0, _) => break,
                 (0xE5, _) => long = LongName::default(),

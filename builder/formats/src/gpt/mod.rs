@@ -302,13 +302,16 @@ fn read_copy(
     if crc32fast::hash(&entries) != u32_at(header, 88) {
         return Err(damaged("its entries' checksum is wrong"));
     }
+    let (entries, _) = entries.as_chunks::<{ ENTRY as usize }>();
     let partitions = entries
-        .chunks_exact(ENTRY as usize)
+        .iter()
+        .map(|entry| entry.as_slice())
         .filter(|entry| guid_at(entry, 0) != Guid::ZERO)
         .map(|entry| {
-            let name: Vec<u16> = entry[56..]
-                .chunks_exact(2)
-                .map(|unit| u16::from_le_bytes([unit[0], unit[1]]))
+            let (units, _) = entry[56..].as_chunks();
+            let name: Vec<u16> = units
+                .iter()
+                .map(|&unit| u16::from_le_bytes(unit))
                 .take_while(|&unit| unit != 0)
                 .collect();
             GptPartition {

@@ -238,11 +238,8 @@ fn decode_file<'a>(
     let full = size >> block_log;
     let rest = u64::from(tail.is_none() && size & ((1 << block_log) - 1) != 0);
     let count = usize::try_from(full + rest).unwrap_or(usize::MAX);
-    let list = fields.bytes(count.saturating_mul(4))?;
-    let blocks = list
-        .chunks_exact(4)
-        .map(|four| u32::from_le_bytes([four[0], four[1], four[2], four[3]]))
-        .collect();
+    let (sizes, _) = fields.bytes(count.saturating_mul(4))?.as_chunks();
+    let blocks = sizes.iter().map(|&size| u32::from_le_bytes(size)).collect();
     Ok(InodeKind::File {
         start,
         size,

@@ -72,7 +72,7 @@ impl EtcdClient {
             .collect::<Result<Vec<_>, _>>()
             .map_err(|e| fail("certificate", &e))?;
         let key = PrivateKeyDer::from_pem_slice(&credentials.key).map_err(|e| fail("key", &e))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = imgbuild_fetch::install_tls_provider();
         let mut tls = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|e| fail("TLS", &e))?

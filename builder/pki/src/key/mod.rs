@@ -9,7 +9,7 @@ use p256::ecdsa::{Signature, SigningKey};
 use p256::pkcs8::{EncodePrivateKey as _, LineEnding};
 use rcgen::{PublicKeyData, SignatureAlgorithm};
 use rsa::pkcs1::EncodeRsaPublicKey as _;
-use rsa::{BigUint, Pkcs1v15Sign, RsaPrivateKey};
+use rsa::{BoxedUint, Pkcs1v15Sign};
 use zeroize::Zeroizing;
 
 /// An error loading or encoding a private key. Messages never include the key.
@@ -44,7 +44,7 @@ pub(crate) struct KeyPair {
 
 enum KeyMaterial {
     P256(SecretKey),
-    Rsa(Box<RsaPrivateKey>),
+    Rsa(Box<rsa::PrivateKey>),
     Ed25519(Box<ed25519_dalek::SigningKey>),
 }
 
@@ -56,7 +56,7 @@ impl KeyPair {
         }
     }
 
-    fn from_rsa(secret: RsaPrivateKey) -> Result<Self, PrivateKeyError> {
+    fn from_rsa(secret: rsa::PrivateKey) -> Result<Self, PrivateKeyError> {
         let public = secret
             .to_public_key()
             .to_pkcs1_der()
@@ -112,9 +112,9 @@ impl KeyPair {
             .expect("one of 2^64 candidates is a key")
     }
 
-    fn from_primes([p, q]: &[Zeroizing<BigUint>; 2]) -> Result<Self, PrivateKeyError> {
-        let exponent = BigUint::from(primes::EXPONENT);
-        RsaPrivateKey::from_p_q((**p).clone(), (**q).clone(), exponent)
+    fn from_primes([p, q]: &[Zeroizing<BoxedUint>; 2]) -> Result<Self, PrivateKeyError> {
+        let exponent = BoxedUint::from(primes::EXPONENT);
+        rsa::PrivateKey::from_p_q((**p).clone(), (**q).clone(), exponent)
             .map_err(encoding_error)
             .and_then(Self::from_rsa)
     }

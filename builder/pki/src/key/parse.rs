@@ -2,8 +2,7 @@
 
 use super::{KeyPair, PrivateKeyError};
 use p256::SecretKey;
-use p256::pkcs8::{DecodePrivateKey as _, PrivateKeyInfo};
-use rsa::RsaPrivateKey;
+use p256::pkcs8::{DecodePrivateKey as _, PrivateKeyInfoRef};
 use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use rsa::traits::PublicKeyParts as _;
 
@@ -31,7 +30,7 @@ impl KeyPair {
             "EC PRIVATE KEY" => SecretKey::from_sec1_der(der)
                 .map(Self::from_p256)
                 .map_err(|_| unsupported_curve_error()),
-            "RSA PRIVATE KEY" => RsaPrivateKey::from_pkcs1_der(der)
+            "RSA PRIVATE KEY" => rsa::PrivateKey::from_pkcs1_der(der)
                 .map_err(unreadable_error)
                 .and_then(read_rsa),
             "PRIVATE KEY" => parse_pkcs8(der),
@@ -41,16 +40,16 @@ impl KeyPair {
 }
 
 fn parse_pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
-    let info = PrivateKeyInfo::try_from(der).map_err(unreadable_error)?;
+    let info = PrivateKeyInfoRef::try_from(der).map_err(unreadable_error)?;
     match info.algorithm.oid.to_string().as_str() {
         "1.2.840.10045.2.1" => SecretKey::from_pkcs8_der(der)
             .map(KeyPair::from_p256)
             .map_err(|_| unsupported_curve_error()),
-        "1.2.840.113549.1.1.1" => RsaPrivateKey::from_pkcs8_der(der)
+        "1.2.840.113549.1.1.1" => rsa::PrivateKey::from_pkcs8_der(der)
             .map_err(unreadable_error)
             .and_then(read_rsa),
         // RFC 8410 7: the key is an OCTET STRING of 32 bytes inside the OCTET STRING.
-        "1.3.101.112" => match info.private_key {
+        "1.3.101.112" => match info.private_key.as_bytes() {
             [0x04, 0x20, seed @ ..] => seed
                 .try_into()
                 .map(KeyPair::from_ed25519_seed)
@@ -61,8 +60,8 @@ fn parse_pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
     }
 }
 
-fn read_rsa(key: RsaPrivateKey) -> Result<KeyPair, PrivateKeyError> {
-    match key.n().bits() {
+fn read_rsa(key: rsa::PrivateKey) -> Result<KeyPair, PrivateKeyError> {
+    match key.n().bit_width() {
         2048..=8192 => KeyPair::from_rsa(key),
         bits => Err(PrivateKeyError::Kind(format!(
             "an RSA key with {bits} bits"

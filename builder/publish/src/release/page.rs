@@ -8,7 +8,8 @@ use super::about::ReleaseDraft;
 use imgbuild_attest::manifest::{BootRecord, ImageRecord};
 use imgbuild_attest::sbom::{Bom, ListedPackage};
 use imgbuild_base::{Arch, ByteSize, date};
-use minijinja::{Environment, context};
+use minijinja::value::Serde;
+use minijinja::{Environment, Value, context};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -41,13 +42,13 @@ pub(super) fn html(
         suite => about.recipe.image.suite.as_str(),
         what => about.describe_cluster(),
         etcd_on => about.etcd_prefix(),
-        nodes => about.node_names(),
+        nodes => Value::from_iter(about.node_names()),
         key => about.key.map(|key| key.id().to_string()),
-        checks => about.verify_instructions(),
-        ways => about.install_instructions(),
-        images => about.images,
-        pictures => about.images.iter().map(|image| ImageSizes::of(image, labels)).collect::<Vec<_>>(),
-        contents,
+        checks => Serde(about.verify_instructions()),
+        ways => Serde(about.install_instructions()),
+        images => Serde(about.images),
+        pictures => Value::from_iter(about.images.iter().map(|image| Serde(ImageSizes::of(image, labels)))),
+        contents => Serde(contents),
     };
     // The template name's extension selects the escaping mode.
     environment.add_template("index.html", TEMPLATE)?;

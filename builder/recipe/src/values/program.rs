@@ -164,7 +164,9 @@ checked_text!(
     /// A package-level variable, as the linker names it.
     LinkerVariable,
     |text| text.rsplit_once('.').is_some_and(|(package, name)| {
-        is_path(package) && !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_')
+        is_path(package)
+            && !name.is_empty()
+            && name.chars().all(|c| c.is_alphanumeric() || c == '_')
     }),
     "an import path and a variable, such as main.version"
 );

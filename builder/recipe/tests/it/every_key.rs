@@ -236,7 +236,7 @@ fn schema_accepts_builtin_recipes_and_rejects_unknown_keys() {
         let mut table: Table = recipe.text.parse().unwrap();
         let errors: Vec<String> = validator
             .iter_errors(&json(&table))
-            .map(|error| format!("{}: {error}", error.instance_path))
+            .map(|error| format!("{}: {error}", error.instance_path()))
             .collect();
         assert!(errors.is_empty(), "{}: {errors:#?}", recipe.name);
         table["image"]

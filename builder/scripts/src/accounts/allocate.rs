@@ -79,7 +79,7 @@ impl Accounts {
     pub(crate) fn add_user_group(&mut self, name: &str, uid: u32, range: IdRange) -> u32 {
         // A pinned UID was not chosen to be free as a GID.
         let is_taken = self.pinned.users.has_id(uid) && self.group_by_id(uid).is_some();
-        let gid = self.fixed_gid(name, Some(uid).filter(|_| !is_taken));
+        let gid = self.fixed_gid(name, (!is_taken).then_some(uid));
         let gid = gid.or_else(|| self.free_gid(range)).unwrap_or(uid);
         self.add_group(name, gid, "!");
         gid

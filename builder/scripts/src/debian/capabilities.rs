@@ -138,8 +138,7 @@ pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
         call.complain("usage: setcap [-q] (-r|<caps>) <filename> [ ... ]")?;
         return Ok(CommandStatus::FAILURE);
     }
-    for pair in arguments.chunks_exact(2) {
-        let (wanted, path) = (pair[0], pair[1]);
+    for &[wanted, path] in arguments.as_chunks().0 {
         let capabilities = match wanted.as_str() {
             "-r" => None,
             option if option.starts_with('-') => return Err(call.unknown_argument(option)),

@@ -121,10 +121,8 @@ fn encode_canonical_name(name: &X509Name<'_>) -> Vec<u8> {
                 }
                 Tag::T61String => Some(value.data.iter().map(|&byte| char::from(byte)).collect()),
                 Tag::BmpString => {
-                    let units = value
-                        .data
-                        .chunks_exact(2)
-                        .map(|two| u16::from_be_bytes([two[0], two[1]]));
+                    let (units, _) = value.data.as_chunks();
+                    let units = units.iter().map(|&unit| u16::from_be_bytes(unit));
                     Some(
                         char::decode_utf16(units)
                             .map(|one| one.unwrap_or('\u{fffd}'))

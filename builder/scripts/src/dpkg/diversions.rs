@@ -29,10 +29,11 @@ pub(crate) struct Diversions(Vec<Diversion>);
 impl Diversions {
     pub(crate) fn parse(text: &str) -> Self {
         let lines: Vec<&str> = text.lines().collect();
-        let all = lines.chunks_exact(3).map(|lines| Diversion {
-            path: lines[0].to_owned(),
-            to: lines[1].to_owned(),
-            owner: match lines[2] {
+        let (records, _) = lines.as_chunks();
+        let all = records.iter().map(|&[path, to, owner]| Diversion {
+            path: path.to_owned(),
+            to: to.to_owned(),
+            owner: match owner {
                 ":" => DiversionOwner::Local,
                 package => DiversionOwner::Package(package.to_owned()),
             },

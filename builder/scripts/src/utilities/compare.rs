@@ -4,7 +4,6 @@ use super::lines::each_file;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, FileError, InterpretError, Invocation, decode, randomness};
 use bytes::Bytes;
-use md5::Digest as _;
 
 /// Compares two files byte by byte.
 pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {

@@ -3,8 +3,8 @@
 
 use crate::dash::{run_with_dash, run_with_interpreter};
 use rand::rngs::StdRng;
-use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 use rayon::prelude::*;
 
 const PUNCTUATION: &str = r##"!"#$%&'()*+,-./:;<=>?@[\]^_`{|}~"##;
@@ -70,7 +70,7 @@ impl Dice {
         separator: &str,
         mut one: impl FnMut(&mut Self) -> String,
     ) -> String {
-        let count = self.0.gen_range(1..=most);
+        let count = self.0.random_range(1..=most);
         (0..count)
             .map(|_| one(self))
             .collect::<Vec<_>>()

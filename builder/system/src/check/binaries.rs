@@ -7,7 +7,7 @@ use super::finding::Finding;
 use crate::elf;
 use crate::resolve::resolve;
 use imgbuild_base::{Arch, Kind, Tree, TreePath, Untrusted};
-use object::elf::{EM_386, EM_AARCH64, EM_ARM, EM_X86_64, ET_DYN, ET_EXEC};
+use object::elf::{EM_386, EM_AARCH64, EM_ARM, EM_X86_64, ET_DYN, ET_EXEC, FileType, Machine};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +61,7 @@ fn parse_binary(path: &TreePath, mode: u16, bytes: &[u8]) -> Option<Binary> {
     let is_library = path.name().ends_with(".so") || path.name().contains(".so.");
     let is_runnable = mode & 0o111 != 0 || is_on_path(path);
     // Anything else is data: firmware, object files, or programs that the node only serves.
-    if ![ET_EXEC, ET_DYN].contains(&number(12))
+    if ![ET_EXEC, ET_DYN].contains(&FileType(number(12)))
         || !(is_library || is_runnable)
         || path.is_within("usr/lib/firmware")
     {
@@ -80,12 +80,12 @@ fn parse_binary(path: &TreePath, mode: u16, bytes: &[u8]) -> Option<Binary> {
 }
 
 fn machine_name(machine: u16) -> String {
-    match machine {
+    match Machine(machine) {
         EM_X86_64 => "amd64".to_owned(),
         EM_AARCH64 => "arm64".to_owned(),
         EM_ARM => "32-bit ARM".to_owned(),
         EM_386 => "32-bit x86".to_owned(),
-        other => format!("ELF machine {other}"),
+        _ => format!("ELF machine {machine}"),
     }
 }
 
@@ -126,7 +126,8 @@ impl Binaries {
             // Most 64-bit processors also run static programs of their 32-bit predecessors.
             let may_run = binary.is_program
                 && binary.interpreter.is_none()
-                && [(EM_386, Arch::Amd64), (EM_ARM, Arch::Arm64)].contains(&(binary.machine, arch));
+                && [(EM_386, Arch::Amd64), (EM_ARM, Arch::Arm64)]
+                    .contains(&(Machine(binary.machine), arch));
             problems.push(BinaryProblem {
                 path: path.clone(),
                 problem: format!(

@@ -86,12 +86,14 @@ fn sbom_is_valid_and_complete() {
     let bill = value(&published.release.join("sbom-amd64.cdx.json"));
     let schemas = repository().join("builder/attest/tests/schemas");
     let schema = |name: &str| value(&schemas.join(format!("{name}.schema.json")));
-    let resource = |name: &str| jsonschema::Resource::from_contents(schema(name)).unwrap();
     let at = |name: &str| format!("http://cyclonedx.org/schema/{name}.SNAPSHOT.schema.json");
+    let referenced = jsonschema::Registry::new()
+        .extend(["spdx", "jsf-0.82"].map(|name| (at(name), schema(name))))
+        .and_then(|registry| registry.prepare())
+        .unwrap();
     let validator = jsonschema::options()
         .should_validate_formats(true)
-        .with_resource(at("spdx"), resource("spdx"))
-        .with_resource(at("jsf-0.82"), resource("jsf-0.82"))
+        .with_registry(&referenced)
         .build(&schema("bom-1.6"))
         .unwrap();
     let errors: Vec<String> = validator

@@ -6,7 +6,7 @@ use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::{must, scratch};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ impl World {
         let mut names = self.names.to_vec();
         names.shuffle(random);
         for node in &names {
-            match random.gen_range(0..5) {
+            match random.random_range(0..5) {
                 0 => self.power_off(node),
                 1 => self.replace_disk(node),
                 _ => continue,
@@ -61,9 +61,9 @@ impl World {
         }
         names.shuffle(random);
         for node in names {
-            if random.gen_bool(0.7) {
+            if random.random_bool(0.7) {
                 self.power_on(node);
-                std::thread::sleep(Duration::from_millis(random.gen_range(0..3000)));
+                std::thread::sleep(Duration::from_millis(random.random_range(0..3000)));
             }
         }
     }

@@ -4,7 +4,7 @@
 use crate::support::fixtures::inputs::files_below;
 use crate::support::{must, run, scratch};
 use aes::Aes256;
-use aes::cipher::{BlockDecrypt as _, BlockEncrypt as _, KeyInit as _};
+use aes::cipher::{BlockCipherDecrypt as _, BlockCipherEncrypt as _, KeyInit as _};
 use imgbuild_base::Digest;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -154,8 +154,9 @@ impl Mirror {
                 let size = fs_err::metadata(&file).unwrap().len();
                 release += &format!(" {} {size} {path}\n", sha256(&file));
             }
-            let (signer, rng) = (&self.key.secret_subkeys[0].key, StdRng::seed_from_u64(3));
-            let signed = CleartextSignedMessage::sign(rng, &release, signer, &Password::empty());
+            let (signer, mut rng) = (&self.key.secret_subkeys[0].key, StdRng::seed_from_u64(3));
+            let signed =
+                CleartextSignedMessage::sign(&mut rng, &release, signer, &Password::empty());
             let armored = signed.unwrap().to_armored_bytes(ArmorOptions::default());
             fs_err::write(dir.join("InRelease"), armored.unwrap()).unwrap();
         }

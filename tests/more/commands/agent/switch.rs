@@ -8,7 +8,7 @@ use imgbuild_formats::boot_partition::{FileRole, GenerationList};
 use imgbuild_formats::squashfs::{self, SquashOptions};
 use imgbuild_operate::node::LayerEntries;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use std::io::Cursor;
 
 /// Returns a layer with these files, each with mode 0644.
@@ -67,18 +67,18 @@ fn store_images(
 fn random_layer(random: &mut StdRng) -> Tree {
     let mut tree = layer(&[("srv/always", "")]);
     let meta = |random: &mut StdRng| {
-        let mode = [0o755, 0o755, 0o600, 0o2750, 0o4755, 0o1777][random.gen_range(0..6)];
-        Meta::root(mode, Epoch::ZERO).owned_by(random.gen_range(0..2), random.gen_range(0..2))
+        let mode = [0o755, 0o755, 0o600, 0o2750, 0o4755, 0o1777][random.random_range(0..6)];
+        Meta::root(mode, Epoch::ZERO).owned_by(random.random_range(0..2), random.random_range(0..2))
     };
     for dir in ["srv/a", "srv/a/.b", "srv/a b", "srv/c/-d"] {
-        if random.gen_bool(0.4) {
+        if random.random_bool(0.4) {
             continue;
         }
         tree.put_dir(TreePath::new(dir).unwrap(), meta(random));
         for name in ["-f", "..*", "ä \\n "] {
             let path = TreePath::new(&format!("{dir}/{name}")).unwrap();
-            let text = ["/srv", "../missing"][random.gen_range(0..2)];
-            match random.gen_range(0..4) {
+            let text = ["/srv", "../missing"][random.random_range(0..2)];
+            match random.random_range(0..4) {
                 0 => {}
                 1 => tree.put_link(path, text, Epoch::ZERO),
                 _ => tree.put_file(path, meta(random), text),

@@ -1,8 +1,8 @@
 //! The events of a sequence, and their random choice.
 
 use rand::rngs::StdRng;
-use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 use serde::{Deserialize, Serialize};
 
 /// A version of the recipe.
@@ -175,8 +175,8 @@ pub enum Mishap {
 pub fn generate(seed: u64) -> Vec<Event> {
     let mut random = StdRng::seed_from_u64(seed);
     let mut dice = Dice {
-        favourite: random.gen_range(0..3),
-        has_release: random.gen_bool(0.25),
+        favourite: random.random_range(0..3),
+        has_release: random.random_bool(0.25),
         random,
     };
     if seed % 4 == 3 {
@@ -188,7 +188,7 @@ pub fn generate(seed: u64) -> Vec<Event> {
     // Most events are only interesting after a change.
     let first = Verb::Deploy(dice.choose_version());
     events.push(Event::Run(dice.choose_invocation(first, false)));
-    for _ in 0..dice.random.gen_range(1..4) {
+    for _ in 0..dice.random.random_range(1..4) {
         events.push(dice.choose_event(false));
     }
     let mut last = None;
@@ -226,9 +226,9 @@ impl Dice {
     fn choose_version(&mut self) -> Version {
         let changes_public = self
             .random
-            .gen_bool(if self.has_release { 0.6 } else { 0.15 });
+            .random_bool(if self.has_release { 0.6 } else { 0.15 });
         Version {
-            live: self.random.gen_range(1..4),
+            live: self.random.random_range(1..4),
             public: if changes_public {
                 self.choose(&[1, 3, 3])
             } else {
@@ -245,12 +245,12 @@ impl Dice {
 
     /// An accident needs an earlier change of keys.
     fn choose_team_event(&mut self, position: usize) -> TeamEvent {
-        let action = if position == 0 || self.random.gen_bool(0.35) {
+        let action = if position == 0 || self.random.random_bool(0.35) {
             TeamAction::Replace(self.choose(&[Keys::Leaves, Keys::Ca, Keys::Secret, Keys::Secret]))
-        } else if position == 1 || self.random.gen_bool(0.2) {
+        } else if position == 1 || self.random.random_bool(0.2) {
             TeamAction::Revoke(self.choose(&[Login::SshKey, Login::ServicePassword]))
         } else {
-            let (age, takes_branch) = (self.choose(&[1, 1, 2, 4]), self.random.gen_bool(0.7));
+            let (age, takes_branch) = (self.choose(&[1, 1, 2, 4]), self.random.random_bool(0.7));
             let accident = self.choose(&[
                 Accident::Stale(age),
                 Accident::StaleRecipe(1),
@@ -271,7 +271,7 @@ impl Dice {
             TeamAction::Accident(accident, command)
         };
         TeamEvent {
-            colleague: self.random.gen_bool(0.5),
+            colleague: self.random.random_bool(0.5),
             action,
         }
     }
@@ -285,7 +285,7 @@ impl Dice {
         };
         match self
             .random
-            .gen_range(if last.is_none() { 0..8 } else { 0..4 })
+            .random_range(if last.is_none() { 0..8 } else { 0..4 })
         {
             0 | 1 => Mishap::DamagedValue(node),
             2 => Mishap::BlankDisk(node),
@@ -301,10 +301,13 @@ impl Dice {
     /// An event that is nested happens while a client is suspended.
     fn choose_event(&mut self, is_nested: bool) -> Event {
         let node = self.choose_node();
-        if self.has_release && self.random.gen_bool(0.4) {
+        if self.has_release && self.random.random_bool(0.4) {
             return Event::Window(node);
         }
-        let verb = match self.random.gen_range(if is_nested { 0..26 } else { 0..21 }) {
+        let verb = match self
+            .random
+            .random_range(if is_nested { 0..26 } else { 0..21 })
+        {
             0 | 1 => return Event::PowerCut(vec![node]),
             2 => return Event::Flicker(node),
             3 => return Event::LateNetwork,
@@ -326,15 +329,15 @@ impl Dice {
         let node = match verb {
             Verb::Renew => None,
             Verb::Shutdown => Some(self.choose(&[0, 1, 2])),
-            _ => self.random.gen_bool(0.8).then(|| self.choose_node()),
+            _ => self.random.random_bool(0.8).then(|| self.choose_node()),
         };
-        let ignores = node.is_none() && verb != Verb::Renew && self.random.gen_bool(0.2);
-        let stops = !is_nested && self.random.gen_bool(0.5);
+        let ignores = node.is_none() && verb != Verb::Renew && self.random.random_bool(0.2);
+        let stops = !is_nested && self.random.random_bool(0.5);
         Invocation {
             verb,
             node,
             ignore: ignores.then(|| self.choose(&[0, 1, 2])),
-            colleague: is_nested || self.random.gen_bool(0.2),
+            colleague: is_nested || self.random.random_bool(0.2),
             stop: stops.then(|| self.choose_stop(verb, node.is_none())),
         }
     }
@@ -366,7 +369,7 @@ impl Dice {
             },
             meanwhile: self
                 .random
-                .gen_bool(0.4)
+                .random_bool(0.4)
                 .then(|| Box::new(self.choose_event(true))),
         }
     }

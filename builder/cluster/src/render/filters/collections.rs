@@ -2,7 +2,7 @@
 
 use crate::render::values::{self, check_defined, invalid_operation, is_list, map_entries};
 use indexmap::IndexMap;
-use minijinja::value::{Enumerator, Kwargs, Object, ObjectRepr, Rest, ValueKind, from_args};
+use minijinja::value::{Enumerator, Kwargs, Object, ObjectRepr, Rest, ValueKind, ValueOrKwargs};
 use minijinja::{Error, ErrorKind, State, Value, filters};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -168,17 +168,18 @@ pub(super) fn groupby(
 }
 
 pub(super) fn sum(
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     items: &Value,
     path: Option<String>,
     start: Option<Value>,
 ) -> Result<Value, Error> {
+    let items = get_attributes(items, path.as_deref())?;
     filters::sum(
         state,
-        start
-            .into_iter()
-            .chain(get_attributes(items, path.as_deref())?)
-            .collect(),
+        items.into(),
+        None,
+        start,
+        Kwargs::from_iter::<[(&str, Value); 0]>([]),
     )
 }
 
@@ -194,23 +195,24 @@ pub(super) fn join(
 
 /// Unlike minijinja's, this passes keyword arguments on to the filter.
 pub(super) fn map(
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     items: Value,
-    args: Rest<Value>,
+    args: Rest<ValueOrKwargs>,
 ) -> Result<Vec<Value>, Error> {
-    let Some(filter) = args.first().and_then(Value::as_str) else {
+    let Some(filter) = args.first().and_then(|name| name.to_str()) else {
         return filters::map(state, items, args);
     };
     check_defined(&items)?;
+    let args = args.into_values();
     items
         .try_iter()?
-        .map(|item| state.apply_filter(filter, &[&[item], &args[1..]].concat()))
+        .map(|item| state.apply_filter(&filter, &[&[item], &args[1..]].concat()))
         .collect()
 }
 
 /// `select` and `reject`.
 pub(super) fn select<const KEEP: bool>(
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     items: Value,
     test: Option<&str>,
     args: Rest<Value>,
@@ -227,7 +229,7 @@ pub(super) fn select<const KEEP: bool>(
 
 /// `selectattr` and `rejectattr`.
 pub(super) fn selectattr<const KEEP: bool>(
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     items: Value,
     path: String,
     test: Option<&str>,
@@ -247,7 +249,7 @@ pub(super) fn selectattr<const KEEP: bool>(
 
 /// Some values may be undefined, as nodes have different variables. If all are, a name is misspelt.
 fn test_all(
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     values: &[Value],
     test: Option<&str>,
     args: &[Value],
@@ -267,8 +269,7 @@ fn test_all(
 }
 
 /// Merges tables, or lists of tables. Later ones take precedence.
-pub(super) fn combine(args: Rest<Value>) -> Result<Value, Error> {
-    let (tables, options): (&[Value], Kwargs) = from_args(&args)?;
+pub(super) fn combine(tables: &[Value], options: Kwargs) -> Result<Value, Error> {
     let merger = Merger {
         is_recursive: options.get::<Option<bool>>("recursive")? == Some(true),
         lists: list_merge(
@@ -344,6 +345,6 @@ impl Merger {
             };
             merged.insert(key, value);
         }
-        Ok(merged.into_iter().collect())
+        Ok(Value::from_pairs(merged))
     }
 }

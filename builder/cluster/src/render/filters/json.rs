@@ -101,7 +101,8 @@ pub(super) fn sort_maps(value: &Value) -> Result<Value, Error> {
         let entries = values::map_entries(&values::sort_map(value)?)?.into_iter();
         entries
             .map(|(key, value)| Ok((key, sort_maps(&value)?)))
-            .collect()
+            .collect::<Result<Vec<_>, _>>()
+            .map(Value::from_pairs)
     } else {
         Ok(value.clone())
     }

@@ -13,7 +13,7 @@ mod yaml;
 use super::limits;
 use super::session::RenderSession;
 use super::values::{self, check_defined, check_printable, invalid_operation};
-use minijinja::value::{Rest, ValueKind};
+use minijinja::value::{Rest, ValueKind, ValueOrKwargs};
 use minijinja::{Environment, Error, ErrorKind, State, Value};
 use std::sync::Arc;
 use table::Filter;
@@ -25,16 +25,19 @@ pub(super) fn filter_names(session: &Arc<RenderSession>) -> Vec<&'static str> {
 pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSession>) {
     for (name, filter) in table::all_filters(session) {
         let session = Arc::clone(session);
-        environment.add_filter(name, move |state: &State<'_, '_>, args: Rest<Value>| {
-            apply_filter(name, &filter, state, args.0, &session)
-        });
+        environment.add_filter(
+            name,
+            move |state: &mut State<'_, '_>, args: Rest<ValueOrKwargs>| {
+                apply_filter(name, &filter, state, args.into_values(), &session)
+            },
+        );
     }
 }
 
 fn apply_filter(
     name: &str,
     filter: &Filter,
-    state: &State<'_, '_>,
+    state: &mut State<'_, '_>,
     args: Vec<Value>,
     session: &RenderSession,
 ) -> Result<Value, Error> {
@@ -63,6 +66,10 @@ fn apply_filter(
         input.and_then(|text| session.find_placeholder(text)),
     ) {
         (Ok(_), Some(placeholder)) if name == "b64encode" => Ok(placeholder.into()),
+        (Ok(tuples), _) if matches!(name, "dictsort" | "items" | "zip") => tuples
+            .try_iter()?
+            .map(|tuple| tuple.try_iter().map(Value::from_iter))
+            .collect(),
         // The real secret may well be a number, or base64.
         (Err(error), Some(placeholder))
             if error.kind() == ErrorKind::InvalidOperation && name != "password_hash" =>
@@ -120,10 +127,7 @@ fn with_texts(name: &str, args: &[Value]) -> Vec<Value> {
                         value
                     }
                 };
-                entries
-                    .into_iter()
-                    .map(|(key, value)| (key, flag(value)))
-                    .collect()
+                Value::from_pairs(entries.into_iter().map(|(key, value)| (key, flag(value))))
             }
             _ => arg.clone(),
         }

@@ -90,16 +90,6 @@ pub(super) fn replace(text: &str, old: &str, new: &str, count: Option<i64>) -> S
     text.replacen(old, new, count.unwrap_or(usize::MAX))
 }
 
-pub(super) fn title(text: &str) -> String {
-    let mut title = String::new();
-    for word in text.split_inclusive(|c: char| c.is_whitespace() || "-({[<".contains(c)) {
-        let mut chars = word.chars();
-        title.extend(chars.next().into_iter().flat_map(char::to_uppercase));
-        title.push_str(&chars.as_str().to_lowercase());
-    }
-    title
-}
-
 /// Encodes text as a path, and a table or a list of pairs as a query.
 pub(super) fn urlencode(value: &Value) -> Result<String, Error> {
     let path = |value: &Value| {

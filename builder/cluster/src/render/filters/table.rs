@@ -29,7 +29,7 @@ pub(super) fn all_filters(session: &Arc<RenderSession>) -> BTreeMap<&'static str
     let session = Arc::clone(session);
     BTreeMap::from(table! {
         abs, attr, capitalize, chain, first, float, format, int, items, last, length, lines, list,
-        lower, pprint, reverse, safe, string, upper, zip,
+        lower, pprint, reverse, safe, string, title, upper, zip,
         b64decode => strings::b64decode,
         b64encode => strings::b64encode,
         batch(linecount fill_with),
@@ -65,7 +65,6 @@ pub(super) fn all_filters(session: &Arc<RenderSession>) -> BTreeMap<&'static str
         split(sep maxsplit),
         sum(attribute start) => collections::sum,
         ternary(true_val false_val none_val) => scalars::ternary,
-        title => strings::title,
         to_json(indent sort_keys ensure_ascii) => json::to_json,
         to_nice_json(indent sort_keys ensure_ascii) => json::to_nice_json,
         to_nice_yaml(indent width sort_keys explicit_start) => yaml::to_nice_yaml,

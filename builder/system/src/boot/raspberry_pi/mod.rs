@@ -17,6 +17,7 @@ use imgbuild_base::Tree;
 use imgbuild_formats::boot_partition::raspberry_pi::start_file;
 use imgbuild_formats::boot_partition::{FIRST_START, INITRAMFS, KERNEL, PI_COMMAND_LINE};
 use imgbuild_recipe::values::ConfigLine;
+use minijinja::syntax::SyntaxConfig;
 
 /// Formats the `config.txt` lines from the recipe.
 fn format_recipe_lines(lines: &[ConfigLine]) -> String {
@@ -40,7 +41,11 @@ pub(super) fn build_files(
     firmware::check_named_files(&files.tree, options.config)?;
     let arch = options.arch.debian();
     let mut environment = minijinja::Environment::new();
-    environment.set_keep_trailing_newline(true);
+    environment.set_syntax(
+        SyntaxConfig::builder()
+            .keep_trailing_newline(true)
+            .build()?,
+    );
     let config = environment.render_str(
         options.overlays.text("pi/config.txt")?,
         minijinja::context!(arch),
