@@ -63,10 +63,10 @@ fn expand_sets(options: &ParsedOptions) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
     if !options.has("d") {
         // A translation has classes only to change the case.
         let without_cases = |text: &str| text.replace("[:lower:]", "[:upper:]");
-        let has_class = text.contains("[:") || text.contains("[=");
-        if has_class
+        let has_class = |text: &str| text.contains("[:") || text.contains("[=");
+        if has_class(text)
             && (without_cases(text) != without_cases(&options.operands[0])
-                || !without_cases(text).contains("[:upper:]")
+                || has_class(&without_cases(text).replace("[:upper:]", ""))
                 || options.has("cC"))
         {
             return None;
