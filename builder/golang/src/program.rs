@@ -15,6 +15,9 @@ use std::path::Path;
 /// Path of the synthetic main module that requires a published program. It is never published.
 const MAIN: &str = "imgbuild.invalid/program";
 
+/// The Go version that compiles the programs that need no newer one.
+pub const DEFAULT_GO: GoVersion = GoVersion::new(1, 27, 5);
+
 /// The first release that supports `godebug` in `go.mod`.
 const HAS_GODEBUG: GoVersion = GoVersion::new(1, 23, 0);
 
@@ -419,7 +422,6 @@ fn missing_replacement_error(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resolve::BOOTSTRAP;
 
     const GO_MOD: &str = "module a.org/m\ngo 1.22\nrequire (\nb.org/x v0.0.0\nb.org/y v0.0.0\n)\n\
                           replace (\nb.org/x => ./x\nb.org/y => ./y\nb.org/unused => ./z\n\
@@ -430,7 +432,7 @@ mod tests {
         main_module(
             "v1.0.0",
             &GoMod::parse(GO_MOD),
-            BOOTSTRAP,
+            DEFAULT_GO,
             &replace.collect(),
         )
     }
@@ -462,9 +464,12 @@ mod tests {
     #[test]
     fn toolchain_is_never_older_than_the_default() {
         let choose = |text: &str, choice| choose_toolchain(&GoMod::parse(text), choice).ok();
-        let default = ToolchainChoice::AtLeast(BOOTSTRAP);
-        assert_eq!(choose("go 1.18", default), Some(BOOTSTRAP));
+        let default = ToolchainChoice::AtLeast(DEFAULT_GO);
+        assert_eq!(choose("go 1.18", default), Some(DEFAULT_GO));
         assert_eq!(choose("go 1.99", default), Some(GoVersion::new(1, 99, 0)));
-        assert_eq!(choose("go 1.99", ToolchainChoice::Exactly(BOOTSTRAP)), None);
+        assert_eq!(
+            choose("go 1.99", ToolchainChoice::Exactly(DEFAULT_GO)),
+            None
+        );
     }
 }

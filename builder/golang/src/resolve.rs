@@ -17,8 +17,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The Go version used to download `go.mod` files and the toolchain they require, if the host has
-/// no Go installed. It may be older than that toolchain. It also compiles the programs that need no
-/// newer one.
+/// no Go installed. It may be older than that toolchain. It is the one that etcd's authors use,
+/// so that most recipes need only one.
 pub const BOOTSTRAP: GoVersion = GoVersion::new(1, 26, 10);
 
 #[derive(Clone, Debug)]

@@ -13,8 +13,7 @@ use crate::realise::fetching::{fetch_through, import_file};
 use crate::resources::Resources;
 use crate::steps::go::{FetchToolchain, store_modules};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
-use imgbuild_golang::program::{ProgramRequest, ProgramSource, ToolchainChoice};
-use imgbuild_golang::resolve::BOOTSTRAP;
+use imgbuild_golang::program::{DEFAULT_GO, ProgramRequest, ProgramSource, ToolchainChoice};
 use imgbuild_golang::toolchain::ToolchainSources;
 use imgbuild_golang::{GoLock, GoVersion, HostGo, HostPlatform, Resolved, Resolver, ToolchainLock};
 use imgbuild_recipe::builtin;
@@ -227,7 +226,7 @@ impl ProgramPinner<'_> {
 
     /// Whether working out `pins` again, for the same settings, would give the same ones.
     fn is_current(&self, pins: &LockedProgram) -> Result<bool, AnyError> {
-        if self.program.toolchain.is_none() && pins.go.toolchain.version < BOOTSTRAP {
+        if self.program.toolchain.is_none() && pins.go.toolchain.version < DEFAULT_GO {
             return Ok(false);
         }
         let GoSource::Published { path, version } = &self.program.go else {
@@ -270,7 +269,7 @@ impl ProgramPinner<'_> {
             let setting = format!(" go{}", earlier.go.toolchain.version);
             !earlier.settings.ends_with(&setting)
         });
-        let least = kept.map_or(BOOTSTRAP, |kept| kept.go.toolchain.version.min(BOOTSTRAP));
+        let least = kept.map_or(DEFAULT_GO, |kept| kept.go.toolchain.version.min(DEFAULT_GO));
         Ok(ToolchainChoice::AtLeast(least))
     }
 

@@ -145,7 +145,7 @@ pub(crate) static REPLACE: Key<Vec<LocatedPair<ModulePattern, ModuleVersion>>, O
 static RELEASE_FORM: TextForm = TextForm {
     what: "Go version",
     pattern: "^1\\.[0-9]+\\.[0-9]+$",
-    example: "1.26.10",
+    example: "1.27.5",
     mend: |text| Some(text.strip_prefix("go")?.to_owned()),
 };
 
