@@ -244,14 +244,31 @@ mod tests {
         );
     }
 
+    /// A library that encodes or signs differently would change every node layer.
     #[test]
-    fn signatures_are_deterministic() {
+    fn key_files_and_signatures_are_stable() {
         use rcgen::SigningKey as _;
-        for kind in [KeyKind::P256, KeyKind::Rsa2048, KeyKind::Ed25519] {
+        let digests = |kind| {
             let key = key(kind);
-            assert_eq!(key.sign(b"x").unwrap(), key.sign(b"x").unwrap());
-            assert_ne!(key.sign(b"x").unwrap(), key.sign(b"y").unwrap());
-        }
+            let pem = key.to_pem().unwrap();
+            [pem.expose().as_bytes(), &key.sign(b"x").unwrap()]
+                .map(|bytes| imgbuild_base::Digest::of(bytes).short())
+        };
+        assert_eq!(
+            [
+                KeyKind::P256,
+                KeyKind::Rsa2048,
+                KeyKind::Rsa4096,
+                KeyKind::Ed25519
+            ]
+            .map(digests),
+            [
+                ["f5f18c3f", "689028b3"],
+                ["e8b28194", "a0eb396e"],
+                ["be42cfcd", "981c5d67"],
+                ["d8df945f", "abb74b25"]
+            ]
+        );
     }
 
     #[test]
