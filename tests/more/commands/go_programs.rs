@@ -49,6 +49,7 @@ impl GoWorkshop {
             },
             Response::Redirect(_) | Response::NotFound => Route::page(404, &[]),
         });
+        pin_default_go();
         let shop = Workshop::new(dir);
         Self { shop, proxy }
     }
@@ -87,6 +88,18 @@ impl GoWorkshop {
         ))
         .unwrap();
     }
+}
+
+/// The test's proxy serves no compiler, so the shared store must know the default one.
+fn pin_default_go() {
+    let dir = scratch();
+    let shop = Workshop::new(dir.path());
+    let app = shop.recipe.with_file_name("app");
+    fs_err::create_dir(&app).unwrap();
+    fs_err::write(app.join("go.mod"), "module app\ngo 1.27\n").unwrap();
+    fs_err::write(app.join("main.go"), "package main\nfunc main() {}\n").unwrap();
+    shop.write(LOCAL);
+    must(&mut shop.lock());
 }
 
 fn modules() -> GoProxy {
