@@ -198,7 +198,10 @@ fn create_backend(
             )
         }
         ObjectStoreScheme::GoogleCloudStorage => {
-            let builder = GoogleCloudStorageBuilder::from_env().with_url(url);
+            // Objects are deleted one at a time, and batches need a second API that compatible servers lack.
+            let builder = GoogleCloudStorageBuilder::from_env()
+                .with_url(url)
+                .with_disable_bulk_delete(true);
             Box::new(
                 builder
                     .with_client_options(client)
