@@ -126,6 +126,27 @@ fn every_option_that_names_a_key_takes_a_pipe() {
     )));
 }
 
+/// The public key is from `minisign -G` of version 2.0.1. Its secret keys differ from older ones in the first two bytes.
+#[test]
+fn post_quantum_keys_are_refused_with_the_command_that_creates_a_suitable_one() {
+    let owner = Owner::new("");
+    let public = "U0wzBpQtiqGQn6VT1frrpqYpfUFhurSU+mHP9u8Fe1y+WW5ogjv6c9Nf";
+    must(&mut owner.bash(&format!(
+        "minisign -G -W -p old.pub -s old.sec
+        (printf SL; tail -n 1 old.sec | base64 -d | tail -c +3) | base64 -w 0 >record
+        (umask 077; head -n 1 old.sec | cat - record >key.sec)
+        printf 'untrusted comment: minisign2 public key\\n{public}\\n' >key.pub"
+    )));
+    for command in [
+        "release $RECIPE --out release --sign-key key.sec",
+        "build $RECIPE --out out --from release --key key.pub",
+        &format!("verify release --key {public}"),
+    ] {
+        let error = must_fail(&mut owner.bash(&format!("imgbuild {command}")), 1);
+        assert_says(&error, &["SLH-DSA", "minisign -G -E"]);
+    }
+}
+
 #[test]
 fn files_that_mention_certificates_or_have_expired_ones_build() {
     let owner = Owner::new("[[file]]\npath = \"/opt/app\"\nsource = \"app/\"\n");

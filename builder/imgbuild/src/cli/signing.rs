@@ -12,6 +12,10 @@ use zeroize::Zeroizing;
 /// The environment variable that holds the signing key's passphrase.
 const PASSPHRASE: &str = "IMGBUILD_SIGN_PASSPHRASE";
 
+/// minisign 2 creates post-quantum keys unless it gets `-E`, which earlier versions do not know.
+pub(super) const CREATE_KEY: &str =
+    "`minisign -G` creates a key pair; with minisign 2, run `minisign -G -E`";
+
 /// Reads a secret key. Its passphrase comes from the file `passphrase`, the environment or a prompt.
 pub(super) fn signing_key(
     file: &Path,
@@ -48,7 +52,7 @@ pub(super) fn signing_key(
             SigningKeyError::Passphrase => {
                 format!("set its passphrase in {PASSPHRASE}, or pass --sign-passphrase FILE")
             }
-            _ => "`minisign -G` creates a key pair".to_owned(),
+            _ => CREATE_KEY.to_owned(),
         })
     })
 }
@@ -63,12 +67,17 @@ pub(super) fn public_key(text: &str) -> Result<PublicKey> {
         text.to_owned()
     };
     PublicKey::read(&content).map_err(|error| {
-        let failed = Failure::Other.error(if file.exists() {
+        let is_unsupported = matches!(error, SigningKeyError::Algorithm(_));
+        let failed = Failure::Other.error(if file.exists() || is_unsupported {
             format!("reading the key {text:?}: {}", with_causes(&error))
         } else {
             format!("{text:?} is neither a file nor a public key")
         });
-        failed.hint("pass minisign's .pub file, or its second line")
+        failed.hint(if is_unsupported {
+            CREATE_KEY
+        } else {
+            "pass minisign's .pub file, or its second line"
+        })
     })
 }
 

@@ -3,7 +3,7 @@
 mod audit;
 
 use super::args::{CacheCommand, GlobalArgs};
-use super::signing::{public_key, signing_key};
+use super::signing::{CREATE_KEY, public_key, signing_key};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::settings::UserSettings;
@@ -59,7 +59,7 @@ fn open_caches(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>
     let signer = match (&args.cache_sign_key, args.cache_push) {
         (_, false) => None,
         (None, true) => {
-            let hint = "pass its file with --cache-sign-key; `minisign -G` creates a key pair";
+            let hint = format!("pass its file with --cache-sign-key; {CREATE_KEY}");
             let error = Failure::Usage.error("--cache-push needs a signing key");
             return Err(error.hint(hint));
         }
