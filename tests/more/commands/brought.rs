@@ -126,17 +126,16 @@ fn every_option_that_names_a_key_takes_a_pipe() {
     )));
 }
 
-/// The public key is from `minisign -G` of version 2.0.1. Its secret keys differ from older ones in the first two bytes.
+/// `minisign -G` of version 2.0.1 has created these keys.
 #[test]
 fn post_quantum_keys_are_refused_with_the_command_that_creates_a_suitable_one() {
+    let public = "U0xkXc2zUzoiHwn/DevSqWt/6cOn9KA1OifRieHT4YCnhyL4LsoJEjNu";
+    let secret = "U0xTY0Iys2IgKHTY5Dor2dApi/MS13jMoezG9EYCvu1bySf07qIAAAACAAAAAAAAAEAAAAAA\
+        E1Wr5CoWHq1xx5fgdHsCFXnfc7B1VTiv2dQ/3dy4jz3rpshspwrNnzWD5/xqobk917gyNQ1e\
+        k57Wf9WfhQGJwRFt1Ljy3Np69HCnrowPhdCLYfM28shy1555g8aAy+fhMp7i7QN8w5o=";
     let owner = Owner::new("");
-    let public = "U0wzBpQtiqGQn6VT1frrpqYpfUFhurSU+mHP9u8Fe1y+WW5ogjv6c9Nf";
-    must(&mut owner.bash(&format!(
-        "minisign -G -W -p old.pub -s old.sec
-        (printf SL; tail -n 1 old.sec | base64 -d | tail -c +3) | base64 -w 0 >record
-        (umask 077; head -n 1 old.sec | cat - record >key.sec)
-        printf 'untrusted comment: minisign2 public key\\n{public}\\n' >key.pub"
-    )));
+    owner.write("key.pub", &format!("untrusted comment: key\n{public}\n"));
+    owner.write("key.sec", &format!("untrusted comment: key\n{secret}\n"));
     for command in [
         "release $RECIPE --out release --sign-key key.sec",
         "build $RECIPE --out out --from release --key key.pub",
