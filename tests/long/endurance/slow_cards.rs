@@ -18,14 +18,16 @@ const LIMITS: ClientLimits = ClientLimits {
     lease: Duration::from_secs(10),
 };
 
-/// Takes the database of a process out of the page cache. The system call is `process_madvise(MADV_PAGEOUT)`.
+/// Takes the database of a process out of the page cache. The system calls are `pidfd_open`, which some
+/// builds of Python lack, and `process_madvise(MADV_PAGEOUT)`.
 const EVICT: &str = r#"
 import ctypes, os, sys
 pid = int(sys.argv[1])
 [fields] = [line.split() for line in open(f"/proc/{pid}/maps") if line.endswith("/snap/db\n")]
 file = os.open(fields[-1], os.O_RDONLY)
 span = (ctypes.c_size_t * 2)(int(fields[0].split("-")[0], 16), os.fstat(file).st_size)
-assert ctypes.CDLL(None).syscall(440, os.pidfd_open(pid), span, 1, 21, 0) > 0
+syscall = ctypes.CDLL(None).syscall
+assert syscall(440, syscall(434, pid, 0), span, 1, 21, 0) > 0
 os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
 "#;
 
