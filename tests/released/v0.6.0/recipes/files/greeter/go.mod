@@ -1,1 +1,3 @@
-../../../../5ac7da5f/recipes/files/greeter/go.mod
+module example.org/greeter
+
+go 1.27
