@@ -6,6 +6,8 @@ use crate::support::fixtures::inputs::new_ssh_key;
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::{imgbuild, must, run, scratch};
+use std::cell::Cell;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -17,6 +19,8 @@ const PULL: &str = "git fetch; git reset --hard origin/main";
 const DEPLOY: &str = "deploy NAME --yes --allow-older-lock";
 /// More hints than this in a row lead nowhere.
 const MAX_HINTS: usize = 4;
+/// sshd shuts out an address after a few refusals, so each key is tried from a new one in this /16.
+const LOGIN_NETWORK: Ipv4Addr = Ipv4Addr::new(10, 41, 0, 0);
 
 /// The rule that was broken.
 type Outcome = Result<(), String>;
@@ -30,6 +34,7 @@ pub(super) struct Team<'a> {
     password: String,
     /// The number of the only ssh key that may log in.
     ssh_key: usize,
+    login_attempts: Cell<u32>,
     /// Copies of admin/ from before the current replacement.
     issued: Vec<PathBuf>,
     revoked: Vec<PathBuf>,
@@ -44,6 +49,8 @@ impl<'a> Team<'a> {
     ) -> Result<Self, String> {
         let dir = scratch();
         new_ssh_key(dir.path(), "key");
+        let route = format!("route replace local {LOGIN_NETWORK}/16 dev lo");
+        must(nodes.command("ip").args(route.split(' ')));
         let mut team = Self {
             nodes,
             log,
@@ -51,6 +58,7 @@ impl<'a> Team<'a> {
             dir,
             password: String::new(),
             ssh_key: 0,
+            login_attempts: Cell::new(0),
             issued: vec![FIXTURE.images().join("admin")],
             revoked: Vec::new(),
         };
@@ -180,7 +188,10 @@ impl<'a> Team<'a> {
     }
 
     fn lets_in(&self, address: &str, key: usize) -> bool {
+        self.login_attempts.update(|count| count + 1);
+        let source = Ipv4Addr::from_bits(LOGIN_NETWORK.to_bits() + self.login_attempts.get());
         let mut ssh = self.nodes.command("ssh");
+        ssh.arg(format!("-b{source}"));
         ssh.args(["-Fnone", "-oIdentitiesOnly=yes", "-oBatchMode=yes"]);
         ssh.args([
             "-oStrictHostKeyChecking=no",
