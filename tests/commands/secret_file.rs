@@ -387,10 +387,7 @@ fn stray_images_are_blamed_instead_of_the_locked_secret() {
     let error = must_fail(&mut colleague.build(), 7);
     assert_says(
         &error,
-        &[
-            "images belong to a different cluster",
-            "move their directory",
-        ],
+        &["images have a different secret", "move their directory"],
     );
     assert!(!error.contains("another cluster's secret"), "{error}");
     fs_err::remove_dir_all(colleague.join("images/home")).unwrap();

@@ -37,6 +37,22 @@ fn values_stay_until_their_generation_changes() {
     }
 }
 
+/// Its secret and lock agree with each other, as they do if the secret is committed.
+#[test]
+fn checkout_from_before_the_replacement_is_told_to_pull() {
+    let dir = create_checkout();
+    let sh = |script: &str| shell_in(dir.path(), script);
+    sh(
+        "imgbuild secret replace c.toml; imgbuild build c.toml --format layers
+        cp -r images current; rm c.*.secret; cp old/c.* .",
+    );
+    for command in ["build --format layers", "check"] {
+        let error = sh(&format!("! imgbuild {command} c.toml 2>&1"));
+        assert_says(&error, &["if the secret was replaced", "`git pull`"]);
+    }
+    sh("diff -r current images");
+}
+
 /// Changes a lock as the stages of `renew --ca` do.
 const FINISH: &str = r#"new=$(sed -n 's/^other = //p' c.lock); sed -i "/^other = /d; s/^authority = .*/authority = $new/" c.lock"#;
 

@@ -88,3 +88,11 @@ fn deleted_lock_is_taken_back_from_the_nodes() {
             {"team": {"action": {"accident": ["lock-deleted", "build"]}}}]"#,
     );
 }
+
+#[test]
+fn checkout_from_before_a_new_secret_is_led_back() {
+    assert_holds(
+        r#"[{"team": {"action": {"replace": "secret"}}},
+            {"team": {"action": {"accident": [{"stale": 9}, "build"]}}}]"#,
+    );
+}

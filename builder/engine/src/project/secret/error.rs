@@ -26,8 +26,9 @@ pub enum SecretFileError {
     Lost { path: PathBuf, record: SecretRecord },
     #[error("the secret {} is missing, but the cluster already has one: {record}", path.display())]
     NotCopied { path: PathBuf, record: SecretRecord },
+    /// The images may have a later secret, which an outdated checkout cannot tell from an unrelated one.
     #[error(
-        "the existing images belong to a different cluster than the lock and {}: {record}",
+        "the existing images have a different secret than the lock and {}: {record}",
         path.display()
     )]
     StrayOutput { path: PathBuf, record: SecretRecord },
@@ -82,8 +83,9 @@ impl Classified for SecretFileError {
                 quote_operand(path)
             )),
             Self::StrayOutput { .. } => Failure::Storage.hint(
-                "move their directory away, and build again. Nodes that were written from them cannot \
-                 join this cluster: write them again",
+                "if the secret was replaced, this checkout is outdated: run `git pull`, and leave the nodes \
+                 as they are. If you built the images before you had the cluster's secret, move their \
+                 directory away, build again, and write the nodes that have them again",
             ),
             Self::Foreign { record, .. } if record.is_lock() => Failure::Storage.hint(
                 "pass the right one with --secret FILE. If it was replaced, get the current lock with `git \
