@@ -10,6 +10,33 @@ use std::time::{Duration, Instant};
 /// The JSON key of an element reference (WebDriver 11).
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
+/// chromedriver chooses a port that is free for IPv6, and exits if it is in use for IPv4.
+const MAX_STARTS: usize = 10;
+
+/// Returns chromedriver and its port.
+fn start_driver() -> (Child, u16) {
+    let mut printed = Vec::new();
+    for _ in 0..MAX_STARTS {
+        let mut driver = Command::new("chromedriver")
+            .arg("--port=0")
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("chromedriver is installed");
+        let output = BufReader::new(driver.stdout.take().unwrap());
+        let port = output.lines().map_while(Result::ok).find_map(|line| {
+            printed.push(line.clone());
+            let (_, port) = line.split_once("started successfully on port ")?;
+            port.trim_end_matches('.').parse().ok()
+        });
+        if let Some(port) = port {
+            return (driver, port);
+        }
+        driver.wait().unwrap();
+    }
+    panic!("chromedriver did not start:\n{}", printed.join("\n"));
+}
+
 /// A browser with one open page, closed on drop.
 pub struct Browser {
     driver: Child,
@@ -29,21 +56,7 @@ impl Drop for Browser {
 impl Browser {
     #[track_caller]
     pub fn open(address: &str, profile: &Path) -> Self {
-        let mut driver = Command::new("chromedriver")
-            .arg("--port=0")
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("chromedriver is installed");
-        let port = BufReader::new(driver.stdout.take().unwrap())
-            .lines()
-            .map_while(Result::ok)
-            .filter_map(|line| {
-                let (_, port) = line.split_once("started successfully on port ")?;
-                port.trim_end_matches('.').parse::<u16>().ok()
-            })
-            .next()
-            .expect("chromedriver says its port");
+        let (driver, port) = start_driver();
         let mut browser = Self {
             driver,
             session: format!("http://127.0.0.1:{port}/session"),
