@@ -18,7 +18,7 @@ const CONTROLLERS: [(&str, &str); 3] = [
 ];
 
 /// OVMF has no driver for SDHCI, so b has a BIOS. A card's size must be a power of two.
-const OPTIONS: &str = "--machine b=openstack --disk-size 1G --forward a:2380 --forward c:2380";
+const OPTIONS: &str = "--machine b=openstack --disk-size 2G --forward a:2380 --forward c:2380";
 
 /// Opens the peer port of the last node, to prove that the probe can reach one.
 const ADDITIONS: &str = r#"firewall.peers = ["100.64.0.7/32"]
