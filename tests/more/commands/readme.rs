@@ -8,11 +8,12 @@ use std::path::Path;
 
 const README: &str = "../README.md";
 
-/// Runs a block on a terminal, at which every question is answered with yes.
+/// Runs a block on a terminal, at which every question is answered with yes. The answers are limited
+/// to one for each line, because `script` holds all unread input in memory.
 #[track_caller]
 fn follow(dir: &Path, text: &str) {
     let on_terminal = r#"truncate -s 4G card
-        yes | CARD=$PWD/card script -qec 'bash -ec "$BLOCK"' /dev/null"#;
+        sed 's/.*/y/' <<<"$BLOCK" | CARD=$PWD/card script -qec 'bash -ec "$BLOCK"' /dev/null"#;
     must(bash_in(dir, on_terminal).env("BLOCK", find_block(README, text)));
 }
 
