@@ -123,6 +123,9 @@ impl Cluster {
                 if let Some(error) = schema.iter_errors(&value).next() {
                     strange.lock().unwrap().push(format!("{error}: {line}"));
                 }
+                if value["type"] == "error" {
+                    eprintln!("imgbuild run failed: {}", value["data"]);
+                }
                 if value["type"] == "node" {
                     let data = &value["data"];
                     let text = |key: &str| data[key].as_str().unwrap_or_default().to_owned();
