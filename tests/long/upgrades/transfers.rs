@@ -200,7 +200,9 @@ fn signed_node_with_256_mb_assembles_a_layer_after_a_power_cut() {
     assert!(size <= budget as u64 && stored > 5 * size);
 
     console(&node).run(HALTING_DD);
-    let mut deploy = node.imgbuild("deploy --yes");
+    let refusal = must_fail(&mut node.imgbuild("deploy --yes"), 9);
+    assert_says(&refusal, &["/usr/sbin", "--discard-data-in-ram"]);
+    let mut deploy = node.imgbuild("deploy --yes --discard-data-in-ram");
     let deploying = std::thread::spawn(move || must_fail(&mut deploy, 9));
     node.cluster.await_console(NODE, 0, "halted in dd", 600);
     node.switch_off();
