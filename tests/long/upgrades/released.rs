@@ -6,8 +6,9 @@ use crate::support::nodes::client::{Client, ClientLimits};
 use crate::support::nodes::first_year::done;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{imgbuild, must, must_fail, scratch};
+use crate::support::{imgbuild, must, must_fail, must_within, scratch};
 use std::process::Command;
+use std::time::Duration;
 
 #[test]
 fn three_members_upgrade_and_roll_back() {
@@ -58,7 +59,8 @@ fn upgrade_under_writes(name: &str, nodes: &[&str]) {
         ("deploy --yes --allow-kernel-change --rollback", "restart"),
         ("deploy --yes --allow-kernel-change", "nothing"),
     ] {
-        must(&mut create_command(line));
+        // On a busy host, each emulated node takes seven minutes to restart.
+        must_within(&mut create_command(line), Duration::from_hours(1));
         for node in nodes {
             let plan = done(&mut create_command(&format!(
                 "deploy --dry-run --node {node}"
