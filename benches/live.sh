@@ -40,8 +40,9 @@ measure_outage() { # LINE OPTION...
 measure_live() (
   rm -rf "$dir/live"
   mkdir "$dir/live"
-  grep -v image.kernel_modules recipes/vm-3node.lock >"$dir/live/node.lock"
+  cp recipes/vm-3node.lock "$dir/live/node.lock"
   live_recipe one
+  "$imgbuild" --store "$store" lock --quiet "$dir/live/node.toml" >/dev/null
   exec 3< <(exec "${prefix[@]}" "$imgbuild" --store "$store" run "$dir/live/node.toml" --json --out "$dir/live/out" \
     --work-dir "$dir/live/lab" </dev/null 2>"$dir/log")
   running=$!
