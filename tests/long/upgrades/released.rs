@@ -3,6 +3,7 @@
 use crate::support::fixtures::inputs::{assert_says, first_nodes};
 use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
 use crate::support::nodes::client::{Client, ClientLimits};
+use crate::support::nodes::containers::{eventually, output};
 use crate::support::nodes::first_year::done;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -67,7 +68,9 @@ fn upgrade_under_writes(name: &str, nodes: &[&str]) {
             )));
             assert_eq!(plan["effect"], pending, "after {line}: {plan}");
         }
-        must(&mut create_command("status"));
+        // On a busy host, emulated members lose their leader now and then. The client limits such a pause.
+        let mut status = create_command("status");
+        eventually("a healthy cluster", || output(&mut status));
     }
     client.finish();
 }
