@@ -93,10 +93,8 @@ fn large_snapshot_gives_way_to_defragmenting_to_the_log_and_to_a_restore() {
     };
     sh("systemctl stop etcd-snapshot.timer");
     must(&mut members.nodes.imgbuild("snapshot empty.db"));
-    sh(
-        r"until [ $(stat -c %b /var/lib/etcd/member/snap/db) -gt $((170 << 11)) ]; do
-        key=$((key + 1)); head -c 1M /dev/zero | tr '\0' x | etcdctl put $key; done",
-    );
+    // From about 155 MiB on, no snapshot would fit beside the long log below.
+    sh(r"for key in $(seq 135); do head -c 1M /dev/zero | tr '\0' x | etcdctl put $key; done");
     sh(&format!("{SAVE}; sleep 1; {SAVE}"));
     assert_eq!(count_snapshots(&members), 1);
     let report = must(&mut members.nodes.imgbuild("status"));
@@ -106,7 +104,7 @@ fn large_snapshot_gives_way_to_defragmenting_to_the_log_and_to_a_restore() {
     must(&mut members.nodes.imgbuild("defrag --yes"));
     assert_eq!(count_snapshots(&members), 0);
 
-    sh(SAVE);
+    sh(&format!("rm /var/service; {SAVE}"));
     leave_free(100);
     // These fill a file of the log, and fail, so that the database stays as it is.
     sh(r#"value=$(head -c 60K /dev/zero | tr '\0' x)
