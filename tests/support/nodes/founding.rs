@@ -9,15 +9,18 @@ use imgbuild_cluster::{Composer, RecipeFiles};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use std::net::TcpListener;
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 /// The member that the cluster of the peers expects, and that has never started.
 const LATE: &str = "late";
 /// Most runs wait for a timeout, so this many share one.
 const RUNS_AT_ONCE: usize = 16;
+/// Longer than the script waits in its first round.
+const SLOW_CONNECTION: Duration = Duration::from_secs(11);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerState {
@@ -27,6 +30,8 @@ pub enum PeerState {
     Founding,
     /// Has data, and a quorum.
     Working,
+    /// Like `Working`, but each connection of a client takes [`SLOW_CONNECTION`].
+    Slow,
     /// Has data, but no quorum.
     Survivor,
     Off,
@@ -84,7 +89,14 @@ impl Ports {
     }
 
     const fn of(state: PeerState) -> Self {
-        Self::numbered(state as u16)
+        let own = Self::numbered(state as u16);
+        match state {
+            PeerState::Slow => Self {
+                peer: Self::of(PeerState::Working).peer,
+                ..own
+            },
+            _ => own,
+        }
     }
 }
 
@@ -93,6 +105,30 @@ const PARTNER: Ports = Ports::numbered(20);
 
 fn url(port: u16) -> String {
     format!("https://127.0.0.1:{port}")
+}
+
+/// Passes each connection to the port `from` on to the port `to`, after [`SLOW_CONNECTION`].
+fn relay_slowly(from: u16, to: u16) {
+    fn pass_on(mut from: &TcpStream, mut to: &TcpStream) {
+        // Either end may hang up at any time.
+        let _ = std::io::copy(&mut from, &mut to);
+        let _ = to.shutdown(Shutdown::Both);
+    }
+    let listener = TcpListener::bind(("127.0.0.1", from)).unwrap();
+    std::thread::spawn(move || {
+        for client in listener.incoming().map(Result::unwrap) {
+            std::thread::spawn(move || {
+                std::thread::sleep(SLOW_CONNECTION);
+                // The test may have ended by now.
+                if let Ok(server) = TcpStream::connect(("127.0.0.1", to)) {
+                    std::thread::scope(|scope| {
+                        scope.spawn(|| pass_on(&client, &server));
+                        pass_on(&server, &client);
+                    });
+                }
+            });
+        }
+    });
 }
 
 pub struct Peers {
@@ -184,6 +220,7 @@ impl Peers {
         let survivor = &mut self.isolated_etcd("survivor", PeerState::Survivor);
         let survivor = self.spawn("survivor", survivor);
         self.processes.extend([first, partner, survivor]);
+        relay_slowly(Ports::of(PeerState::Slow).client, working.client);
     }
 
     fn start_members_without_a_leader(&mut self) {
@@ -363,6 +400,48 @@ impl Peers {
             let peers = [PeerState::Blank, PeerState::Working];
             self.assert_decides(name, &peers, &Decision::Refuses);
         }
+    }
+
+    /// Checks that a working majority is recognised, also if asking it takes as long as on a starved node.
+    pub fn assert_slow_majority_counts(&self) {
+        self.assert_decides(LATE, &[PeerState::Slow], &Decision::Starts);
+    }
+
+    /// Checks that the nodes' wrapper makes etcdctl wait for a slow member, also in the commands that ignore the
+    /// variable for it.
+    pub fn assert_patient_etcdctl_waits(&self) {
+        let mut wrapper =
+            fs_err::read_to_string(repository().join("overlays/etcd/etcdctl")).unwrap();
+        for (name, path) in [
+            ("program", self.programs.join("etcdctl")),
+            ("endpoint", url(Ports::of(PeerState::Slow).client).into()),
+            ("cacert", self.path("ca.crt")),
+            ("cert", self.path("healthcheck-client.crt")),
+            ("key", self.path("healthcheck-client.key")),
+        ] {
+            wrapper = wrapper.replace(&format!("{{{{ {name} }}}}"), path.to_str().unwrap());
+        }
+        let etcdctl = |line: &str| {
+            let mut etcdctl = Command::new("sh");
+            etcdctl
+                .args(["-c", &wrapper, "etcdctl"])
+                .args(line.split(' '));
+            etcdctl.env("PATIENT_ETCDCTL", "yes");
+            etcdctl
+        };
+        std::thread::scope(|scope| {
+            for line in [
+                "get key",
+                "put key x",
+                "member list",
+                "lease grant 30",
+                "alarm list",
+            ] {
+                scope.spawn(move || eventually(line, || output(&mut etcdctl(line))));
+            }
+        });
+        let impatient = output(&mut etcdctl("get key --command-timeout=1s")).unwrap_err();
+        assert_says(&impatient, &["context deadline exceeded"]);
     }
 
     /// Checks that a waiting node serves only peers, and that etcd does not take it for a member.

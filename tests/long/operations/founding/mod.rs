@@ -87,6 +87,8 @@ fn assert_rule_holds(etcd: &str, programs: &str) {
     Peers::with(&root.join(programs), |peers| {
         peers.assert_blank_peer_is_not_a_member();
         peers.assert_only_peers_count();
+        peers.assert_slow_majority_counts();
+        peers.assert_patient_etcdctl_waits();
         for members in [2, 3, 5] {
             peers.assert_rule_holds(members);
         }
