@@ -12,6 +12,7 @@
     reason = "a test ends where something is not as it must be"
 )]
 
+pub mod deadline;
 pub mod fixtures;
 pub mod nodes;
 pub mod program;
@@ -19,6 +20,7 @@ pub mod servers;
 pub mod tools;
 pub mod vm;
 
+use deadline::Deadline;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -129,11 +131,14 @@ fn run_within(command: &mut Command, timeout: Duration) -> Output {
     let id = child.id().to_string();
     let (ended, end) = mpsc::channel::<()>();
     let guard = std::thread::spawn(move || {
-        let hangs = end.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout);
-        if hangs {
-            let _ = Command::new("kill").args(["-KILL", &id]).status();
+        let deadline = Deadline::after(timeout);
+        while end.recv_timeout(Duration::from_secs(1)) == Err(mpsc::RecvTimeoutError::Timeout) {
+            if deadline.has_passed() {
+                let _ = Command::new("kill").args(["-KILL", &id]).status();
+                return true;
+            }
         }
-        hangs
+        false
     });
     let output = child.wait_with_output().unwrap();
     drop(ended);

@@ -1,5 +1,6 @@
 //! The report on the card of a Raspberry Pi that boots, but cannot be reached.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::vm::boot_slots;
@@ -7,17 +8,17 @@ use crate::support::vm::cluster::Cluster;
 use crate::support::vm::qemu::ChangedQemu;
 use crate::support::{imgbuild, must, run, scratch};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Returns the output of `inspect`, once the running node has written its report.
 pub(super) fn await_boot_report(disk: &Path) -> String {
-    let deadline = Instant::now() + Duration::from_secs(1500);
+    let deadline = Deadline::after_secs(1500);
     loop {
         let text = String::from_utf8(run(imgbuild().arg("inspect").arg(disk)).stdout).unwrap();
         if text.contains("Certificates") {
             return text;
         }
-        assert!(Instant::now() < deadline, "{text}");
+        assert!(!deadline.has_passed(), "{text}");
         std::thread::sleep(Duration::from_secs(10));
     }
 }

@@ -2,6 +2,7 @@
 //! and kill -9. None of them may leave partial files, and the next run must match an undisturbed
 //! build.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{
     assert_nothing_written, assert_says, cloned_store, files_below, isolated_build, mirror,
     packages, reference, scratch_beside_store, shell_with_mount_access, small_copy,
@@ -13,7 +14,7 @@ use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_imgbuild");
 
@@ -266,10 +267,10 @@ fn waiting_for_a_locked_step_does_not_block_other_steps() {
 
     let packages = packages(&case.recipe.with_extension("lock")).len();
     let unpacked = case.store.join("results/unpack");
-    let deadline = Instant::now() + Duration::from_secs(120);
+    let deadline = Deadline::after_secs(120);
     while files_below(&unpacked).len() < packages - 1 {
         let there = files_below(&unpacked).len();
-        if Instant::now() > deadline {
+        if deadline.has_passed() {
             let _ = build.kill();
             panic!("only {there} of {packages} packages were unpacked");
         }

@@ -1,5 +1,6 @@
 //! Nodes without etcd, using the DNS servers of dns-2node.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy};
 use crate::support::servers::cache_storage::free_port;
 use crate::support::vm::boot_slots;
@@ -9,7 +10,7 @@ use crate::support::{
 };
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const NAMES: &str = "local-zone: home.arpa. static\n";
 
@@ -74,9 +75,9 @@ fn dns_servers_answer_over_tls_and_roll_back_a_broken_config() {
     };
     let (before, since) = (on("ns2").certificate("dns.home.arpa"), started("ns2"));
     must(&mut change("renew"));
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Deadline::after_secs(60);
     while on("ns2").certificate("dns.home.arpa") == before {
-        assert!(Instant::now() < deadline, "still {before}");
+        assert!(!deadline.has_passed(), "still {before}");
         std::thread::sleep(Duration::from_secs(1));
     }
     assert_eq!(started("ns2"), since);

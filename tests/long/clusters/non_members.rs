@@ -1,10 +1,11 @@
 //! Nodes that are not etcd members.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, reference};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::{imgbuild, must_fail, scratch, variant};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Runs one member and the backup node of backup-4node. A deployment that breaks a service on the
 /// backup node is rolled back.
@@ -31,13 +32,13 @@ fn client_node_backs_up_the_cluster() {
     assert!(report.contains("state=running failed=0"), "{report}");
     assert!(!report.contains("etcd="), "{report}");
     assert_eq!(cluster.members("etcd-0").len(), 1);
-    let deadline = Instant::now() + Duration::from_secs(300);
+    let deadline = Deadline::after_secs(300);
     loop {
         let log = cluster.ask_lab(&["logs", "backup", "save-etcd.service"]);
         if log.contains("Snapshot saved at") {
             break;
         }
-        assert!(Instant::now() < deadline, "{log}");
+        assert!(!deadline.has_passed(), "{log}");
         std::thread::sleep(Duration::from_secs(2));
     }
     cluster.assert_no_data_in_ram("backup");

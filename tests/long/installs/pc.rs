@@ -1,5 +1,6 @@
 //! A PC in QEMU. In a private network namespace, its ports are at the node's real address.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{first_nodes, own_recipe};
 use crate::support::vm::boot_slots::{self, BootSlot};
 use crate::support::{imgbuild, must, scratch, shared_store};
@@ -8,7 +9,7 @@ use imgbuild_lab::accel::Accelerator;
 use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 pub(super) const ADDRESS: &str = "203.0.113.5";
 pub(super) const MAC: &str = "52:54:00:00:00:01";
@@ -165,10 +166,10 @@ impl Running {
 
     #[track_caller]
     pub(super) fn wait_until(&mut self, what: &str, mut condition: impl FnMut(&mut Self) -> bool) {
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Deadline::after(TIMEOUT);
         loop {
             let is_over =
-                self.is_off() || Instant::now() > deadline || self.console().contains("CANNOT");
+                self.is_off() || deadline.has_passed() || self.console().contains("CANNOT");
             if condition(self) {
                 return;
             }

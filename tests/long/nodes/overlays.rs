@@ -1,6 +1,7 @@
 //! Overlay archives (`--format overlay`): their contents, reproducibility, and turning an existing
 //! machine into a cluster member.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{
     isolate, isolated_build, recipe_copy, reference, scratch_beside_store, store_with_etcd, sums,
 };
@@ -11,7 +12,7 @@ use crate::support::{any_image, imgbuild, must, repository, scratch};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Lists the mode, path and symlink target of each archive entry. Asserts that root owns them all.
 #[track_caller]
@@ -194,7 +195,7 @@ fn plain_debian_becomes_a_member() {
     let mut machine = Plain::start(machine_dir.path(), &lock, &archive, net[0], net[1]);
 
     let admin = out.join("admin");
-    let deadline = Instant::now() + Duration::from_secs(900);
+    let deadline = Deadline::after_secs(900);
     loop {
         let health = machine.ask(&admin, "/health", None);
         if health
@@ -204,7 +205,7 @@ fn plain_debian_becomes_a_member() {
             break;
         }
         assert!(
-            machine.is_on() && Instant::now() < deadline,
+            machine.is_on() && !deadline.has_passed(),
             "not healthy: {health:?}\n{}",
             machine.console()
         );

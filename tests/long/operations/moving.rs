@@ -1,13 +1,13 @@
 //! Migrates the data of an externally managed cluster onto running nodes, following
 //! docs/existing-systems.md.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{object, packages, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{build, must, scratch, shared_store};
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command};
-use std::time::{Duration, Instant};
 
 /// Debian's etcd, listening only on loopback.
 struct Old {
@@ -77,7 +77,7 @@ fn migrates_data_from_an_external_cluster() {
     must(&mut nodes.imgbuild("etcdctl put later lost"));
 
     let old = Old::start(dir.path());
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Deadline::after_secs(60);
     while !old
         .etcdctl(dir.path())
         .args(["put", "/app/a", "from-before"])
@@ -85,7 +85,7 @@ fn migrates_data_from_an_external_cluster() {
         .unwrap()
         .success()
     {
-        assert!(Instant::now() < deadline, "the old etcd does not respond");
+        assert!(!deadline.has_passed(), "the old etcd does not respond");
     }
     let file = dir.path().join("old.db");
     must(

@@ -1,5 +1,6 @@
 //! Runs every operation on a three-member cluster with all features enabled.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, own_recipe, replace_in};
 use crate::support::fixtures::release_key::trust_new_key;
 use crate::support::fixtures::relock::{Inputs, OLDER};
@@ -11,7 +12,7 @@ use crate::support::{imgbuild, must, must_within, run, scratch};
 use imgbuild_lab::disk::working_copy;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
@@ -128,7 +129,7 @@ fn pull(nodes: &SecuredNode, node: &str, key: &Path) {
         &["-R", &tunnel, "/usr/local/lib/imgbuild/update look 10"],
     );
     assert_says(&printed, &["restarting into release"]);
-    let deadline = Instant::now() + Duration::from_secs(900);
+    let deadline = Deadline::after_secs(900);
     let report = format!("imgbuild/updates/node/{node}");
     while !nodes
         .cluster
@@ -136,7 +137,7 @@ fn pull(nodes: &SecuredNode, node: &str, key: &Path) {
         .unwrap()
         .contains("running release")
     {
-        assert!(Instant::now() < deadline, "{node} has not kept the release");
+        assert!(!deadline.has_passed(), "{node} has not kept the release");
         std::thread::sleep(Duration::from_secs(5));
     }
     assert!(ssh(nodes, node, &["cat /proc/cmdline"]).contains(" newer "));

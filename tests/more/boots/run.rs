@@ -1,5 +1,6 @@
 //! Startup and shutdown of `imgbuild run`, regardless of the state of its VMs.
 
+use crate::support::deadline::Deadline;
 use crate::support::program::json_output::message;
 use crate::support::tools::browser::Browser;
 use crate::support::vm::boot_slots;
@@ -116,9 +117,9 @@ fn nothing_outlives_a_killed_run() {
     let mut child = started(out.path(), temporary.path());
     signal(&child, "KILL");
     ended(&mut child);
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Deadline::after_secs(10);
     while !processes_naming(temporary.path().to_str().unwrap()).is_empty() {
-        assert!(Instant::now() < deadline, "a QEMU outlived its run");
+        assert!(!deadline.has_passed(), "a QEMU outlived its run");
         std::thread::sleep(Duration::from_millis(50));
     }
 }
@@ -142,7 +143,7 @@ fn started(out: &Path, temporary: &Path) -> Child {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    let deadline = Instant::now() + Duration::from_secs(600);
+    let deadline = Deadline::after_secs(600);
     let text = temporary.to_str().unwrap();
     // The accelerator probe is also a QEMU process. Only the node's has a disk.
     while !processes_naming(text)
@@ -150,7 +151,7 @@ fn started(out: &Path, temporary: &Path) -> Child {
         .any(|line| line.contains("disk.img"))
     {
         assert_eq!(child.try_wait().unwrap(), None, "imgbuild run ended");
-        assert!(Instant::now() < deadline, "no QEMU was started");
+        assert!(!deadline.has_passed(), "no QEMU was started");
         std::thread::sleep(Duration::from_millis(50));
     }
     assert_eq!(processes_naming(text).len(), 1, "the node's alone");
@@ -166,12 +167,12 @@ fn signal(child: &Child, name: &str) {
 
 #[track_caller]
 fn ended(child: &mut Child) -> std::process::ExitStatus {
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Deadline::after_secs(60);
     loop {
         if let Some(status) = child.try_wait().unwrap() {
             return status;
         }
-        assert!(Instant::now() < deadline, "imgbuild run did not end");
+        assert!(!deadline.has_passed(), "imgbuild run did not end");
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -3,6 +3,7 @@
 //! doesn't differ.
 
 use crate::node_access;
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
 use crate::support::vm::bit_flips;
 use crate::support::vm::boot_slots;
@@ -11,7 +12,7 @@ use crate::support::vm::console::Console;
 use crate::support::vm::local_users::assert_keys_unreadable;
 use crate::support::{build, extract_boot, imgbuild, must, must_fail, run, scratch};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn change(recipe: &Path, from: &str, to: &str) {
     let text = fs_err::read_to_string(recipe).unwrap();
@@ -36,7 +37,7 @@ fn recipe_settings_apply_to_the_running_node() {
 
     // Check that etcd has the recipe's users through the journal, which needs no login.
     let await_users = |text: &str| {
-        let deadline = Instant::now() + Duration::from_secs(300);
+        let deadline = Deadline::after_secs(300);
         let mut logs = imgbuild();
         logs.args(["run", recipe, "--out"]).arg(out.path());
         logs.args(["--attach", "logs", "alone", "etcd-users"]);
@@ -47,7 +48,7 @@ fn recipe_settings_apply_to_the_running_node() {
             if behind.is_some_and(|(_, behind)| behind.contains("Deactivated successfully")) {
                 return;
             }
-            assert!(Instant::now() < deadline, "{output}");
+            assert!(!deadline.has_passed(), "{output}");
             std::thread::sleep(Duration::from_secs(2));
         }
     };

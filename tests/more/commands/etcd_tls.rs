@@ -1,6 +1,7 @@
 //! Checks certificates and options against a real etcd. The compiled etcd runs on the host's
 //! loopback interface, with the files that `imgbuild` puts on a node.
 
+use crate::support::deadline::Deadline;
 use crate::support::servers::debian_archive::now;
 use crate::support::{etcd_binaries, run, scratch};
 use imgbuild_base::{Epoch, Kind, Tree};
@@ -13,7 +14,7 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 pub(super) const DAY: u32 = 86_400;
 
@@ -164,7 +165,7 @@ impl Etcd {
     }
 
     pub(super) fn wait_until_healthy(&mut self, identity: &[&str]) {
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         loop {
             let (healthy, printed) = self.ctl(identity, &["endpoint", "health"]);
             if healthy {
@@ -173,7 +174,7 @@ impl Etcd {
             let log = fs_err::read_to_string(&self.log).unwrap();
             let ended = self.child.try_wait().unwrap();
             assert!(
-                ended.is_none() && Instant::now() < deadline,
+                ended.is_none() && !deadline.has_passed(),
                 "not healthy: {printed}\n{log}"
             );
             std::thread::sleep(Duration::from_millis(200));

@@ -2,6 +2,7 @@
 //! must make the next start succeed. It must not touch an initialized member.
 
 use crate::limits;
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::{etcd_binaries, must, repository, run, scratch};
 use imgbuild_cluster::first_start::PRESTART;
@@ -9,7 +10,7 @@ use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A single-member cluster in a directory.
 struct Member<'a> {
@@ -57,13 +58,13 @@ impl<'a> Member<'a> {
             .arg(etcd_binaries().join("etcd"))
             .process_group(0);
         let mut child = self.etcd(traced).spawn().unwrap();
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         let ended = loop {
             if child.try_wait().unwrap().is_some() {
                 break true;
             }
             // Once etcd is healthy, further syncs are not part of the first start.
-            if Instant::now() > deadline || self.is_healthy() {
+            if deadline.has_passed() || self.is_healthy() {
                 break false;
             }
             std::thread::sleep(Duration::from_millis(20));
@@ -73,7 +74,7 @@ impl<'a> Member<'a> {
             must(Command::new("kill").args(["-KILL", "--", &format!("-{}", child.id())]));
             child.wait().unwrap();
         }
-        assert!(Instant::now() < deadline, "etcd hangs: {}", self.log());
+        assert!(!deadline.has_passed(), "etcd hangs: {}", self.log());
         ended
     }
 
@@ -92,10 +93,10 @@ impl<'a> Member<'a> {
                 .spawn()
                 .unwrap(),
         );
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         while !self.is_healthy() {
             let ended = running.0.try_wait().unwrap();
-            let waiting = ended.is_none() && Instant::now() < deadline;
+            let waiting = ended.is_none() && !deadline.has_passed();
             assert!(waiting, "not healthy: {}", self.log());
             std::thread::sleep(Duration::from_millis(50));
         }

@@ -1,12 +1,13 @@
 //! `imgbuild logs` and `imgbuild ssh`, on a node that runs its own sshd and journald in namespaces.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key, without_etcd};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::{build, imgbuild, must, must_fail, repository, run, scratch, tool};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const NODE: &str = "ns1";
 /// The agent refuses `@` in arguments.
@@ -240,9 +241,9 @@ fn is_running(nodes: &Machines, program: &str) -> bool {
 
 #[track_caller]
 fn wait_until(condition: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
+    let deadline = Deadline::after_secs(120);
     while !condition() {
-        assert!(Instant::now() < deadline, "not within two minutes");
+        assert!(!deadline.has_passed(), "not within two minutes");
         std::thread::sleep(Duration::from_millis(200));
     }
 }

@@ -1,6 +1,7 @@
 //! Monitoring and maintenance of running clusters, using real members on loopback with the
 //! certificates that their images would contain.
 
+use crate::support::deadline::Deadline;
 use crate::support::nodes::loopback::{Cluster, QUOTA};
 use crate::support::program::json_output::message;
 use crate::support::{etcd_binaries, imgbuild, must, must_fail, run};
@@ -49,7 +50,7 @@ impl Cluster {
         let prometheus = prometheus.stdout(Stdio::null()).stderr(Stdio::null());
         let mut prometheus = prometheus.spawn().unwrap();
         let ask = format!("http://127.0.0.1:{port}/api/v1/query?query=sum(up)");
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         let seen = std::iter::repeat_with(|| {
             std::thread::sleep(Duration::from_millis(500));
             let mut curl = Command::new("curl");
@@ -58,7 +59,7 @@ impl Cluster {
             String::from_utf8(run(&mut curl).stdout).unwrap()
         });
         let all = seen
-            .take_while(|_| Instant::now() < deadline)
+            .take_while(|_| !deadline.has_passed())
             .any(|answer| answer.contains(r#","3"]"#));
         prometheus.kill().unwrap();
         prometheus.wait().unwrap();

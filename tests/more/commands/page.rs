@@ -1,5 +1,6 @@
 //! The peer status on a node's screen, which is derived from its connections to the other members.
 
+use crate::support::deadline::Deadline;
 use crate::support::nodes::systems::Node;
 
 /// Asserts that the status page distinguishes connected peers from missing ones.
@@ -7,7 +8,7 @@ pub(crate) fn assert_page_lists_missing_members(nodes: &mut [Node<'_>; 5]) {
     let script = ". /usr/lib/imgbuild/network; find_missing \"$(other_members etcd-0)\"; \
                   echo \"$total:$(join_with_and $connected):$(join_with_and $missing):$(addresses)\"";
     let await_page = |node: &Node<'_>, expected: &str| {
-        let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         loop {
             let output = node.run(&["sh", "-uc", script]);
             let wrong = String::from_utf8_lossy(&output.stderr);
@@ -16,10 +17,7 @@ pub(crate) fn assert_page_lists_missing_members(nodes: &mut [Node<'_>; 5]) {
             if page == expected {
                 return;
             }
-            assert!(
-                std::time::Instant::now() < deadline,
-                "{page:?}, not {expected:?}"
-            );
+            assert!(!deadline.has_passed(), "{page:?}, not {expected:?}");
             std::thread::sleep(std::time::Duration::from_millis(200));
         }
     };

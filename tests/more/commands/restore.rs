@@ -1,5 +1,6 @@
 //! `restore`, and the snapshots in `status`, on nodes in namespaces with real etcd.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, first_nodes, replace_in, small_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
@@ -8,7 +9,7 @@ use imgbuild_operate::addresses::{ClusterAddresses, LocalCluster, MemberAddress}
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 const LIB: &str = "/usr/local/lib/imgbuild";
 
@@ -33,13 +34,13 @@ fn status(nodes: &Machines) -> Value {
 
 #[track_caller]
 fn status_when(nodes: &Machines, is_reached: impl Fn(&Value) -> bool) -> Value {
-    let deadline = Instant::now() + Duration::from_secs(180);
+    let deadline = Deadline::after_secs(180);
     loop {
         let status = status(nodes);
         if is_reached(&status) {
             return status;
         }
-        assert!(Instant::now() < deadline, "{status}");
+        assert!(!deadline.has_passed(), "{status}");
         std::thread::sleep(Duration::from_secs(2));
     }
 }

@@ -1,5 +1,6 @@
 //! The rollout loop on nodes in namespaces: checks, hooks, `reboot` and `shutdown`.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{assert_says, first_nodes, small_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
@@ -7,7 +8,7 @@ use crate::support::program::paused::Halted;
 use crate::support::{build, must, must_fail, run, scratch};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The hooks log their name and the running generation. A file makes each command fail.
 const UPDATES: &str = r#"
@@ -76,10 +77,10 @@ impl Cluster {
     /// Waits until a file on the node contains `text`.
     #[track_caller]
     fn wait_for(&self, node: &str, path: &str, text: &str) {
-        let deadline = Instant::now() + Duration::from_secs(600);
+        let deadline = Deadline::after_secs(600);
         let path = self.nodes.root(node).join(path);
         while !fs_err::read_to_string(&path).is_ok_and(|content| content.contains(text)) {
-            assert!(Instant::now() < deadline, "{path:?} lacks {text:?}");
+            assert!(!deadline.has_passed(), "{path:?} lacks {text:?}");
             std::thread::sleep(Duration::from_millis(100));
         }
     }

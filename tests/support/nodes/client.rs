@@ -4,6 +4,7 @@
 //! lasting keys. It fails on a lost write, a missed event, a lost lease, or a long pause. etcd renews all
 //! leases after an election, so an outage does not excuse a lost one.
 
+use crate::support::deadline::Deadline;
 use crate::support::etcd_binaries;
 use crate::support::vm::cluster::base64;
 use imgbuild_operate::api::{ApiError, Credentials, Endpoint, EtcdClient, Lease};
@@ -27,7 +28,7 @@ const LARGE: usize = 20_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ClientLimits {
-    /// The longest time without an acknowledged write.
+    /// The longest time without an acknowledged write. A busy host extends it.
     pub pause: Duration,
     pub lease: Duration,
 }
@@ -182,7 +183,7 @@ impl Session {
         limit: Duration,
         send: impl Fn(&EtcdClient, &Endpoint) -> Result<T, ApiError>,
     ) -> Result<T, String> {
-        let (started, mut finishing_since) = (Instant::now(), None);
+        let (started, deadline, mut finishing) = (Instant::now(), Deadline::after(limit), None);
         loop {
             let at = &self.endpoints[self.preferred.load(SeqCst) % self.endpoints.len()];
             let error = match send(&self.connect().0, at) {
@@ -190,8 +191,10 @@ impl Session {
                 Err(error) => error,
             };
             let is_late = self.is_finishing.load(SeqCst)
-                && finishing_since.get_or_insert_with(Instant::now).elapsed() > TIMEOUT;
-            if started.elapsed() > limit || is_late || self.is_over.load(SeqCst) {
+                && finishing
+                    .get_or_insert(Deadline::after(TIMEOUT))
+                    .has_passed();
+            if deadline.has_passed() || is_late || self.is_over.load(SeqCst) {
                 return Err(format!("a pause of {:.0?}: {error}", started.elapsed()));
             }
             self.preferred.fetch_add(1, SeqCst);
@@ -215,13 +218,14 @@ impl Session {
             is_last = self.is_finishing.load(SeqCst);
             let (step, started) = (report.writes, Instant::now());
             self.step.store(step, SeqCst);
+            let deadline = Deadline::after(self.limits.pause);
             expected.extend(self.write_step(step)?);
+            if deadline.has_passed() {
+                return Err(format!("a pause of {:.0?}", started.elapsed()));
+            }
             report.writes += 1;
             report.longest_pause = report.longest_pause.max(started.elapsed());
             thread::sleep(INTERVAL);
-        }
-        if report.longest_pause > self.limits.pause {
-            return Err(format!("a pause of {:.0?}", report.longest_pause));
         }
         self.check_keys(&expected)?;
         report.cancelled_watches = self.await_events(report.writes)?;
@@ -266,7 +270,7 @@ impl Session {
 
     /// Waits until the watch has reported each record. Returns the number of cancellations.
     fn await_events(&self, steps: usize) -> Result<usize, String> {
-        let started = Instant::now();
+        let deadline = Deadline::after(TIMEOUT);
         loop {
             let log = self.watched.lock().unwrap();
             let is_missing = |step: &usize| {
@@ -275,7 +279,7 @@ impl Session {
             };
             match (0..steps).step_by(4).find(is_missing) {
                 None => return Ok(log.cancellations),
-                Some(step) if started.elapsed() > TIMEOUT || self.is_over.load(SeqCst) => {
+                Some(step) if deadline.has_passed() || self.is_over.load(SeqCst) => {
                     return Err(format!("a missed event: {}", name_record(step)));
                 }
                 Some(_) => drop(log),

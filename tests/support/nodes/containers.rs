@@ -3,12 +3,13 @@
 //! Everything above the kernel and the initramfs is real, except that layers are unpacked instead of mounted. A power
 //! cut loses no cached writes. See `containers/run.sh`.
 
+use crate::support::deadline::Deadline;
 use crate::support::nodes::namespaces::in_network_of;
 use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The limit of each wait: a first boot on a busy host.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -238,13 +239,13 @@ pub fn output(command: &mut Command) -> Result<String, String> {
 /// Repeats `attempt`, less and less often, until it succeeds.
 #[track_caller]
 pub fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
-    let started = Instant::now();
+    let deadline = Deadline::after(TIMEOUT);
     let mut pause = Duration::from_millis(250);
     loop {
         match attempt() {
             Ok(value) => return value,
             Err(error) => assert!(
-                started.elapsed() < TIMEOUT,
+                !deadline.has_passed(),
                 "timed out waiting for {what}: {error}"
             ),
         }

@@ -1,5 +1,6 @@
 //! Runs etcd members on loopback with the certificates that their images would contain.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{recipe_copy, secret};
 use crate::support::nodes::containers::output;
 use crate::support::program::json_output::message;
@@ -14,7 +15,7 @@ use serde_json::Value;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Database quota in bytes, small enough to fill quickly.
 pub const QUOTA: u64 = 16 << 20;
@@ -236,13 +237,13 @@ impl Cluster {
     /// Polls the status until `holds` returns true, allowing enough time for elections.
     #[track_caller]
     pub fn wait(&self, count: usize, holds: impl Fn(&Value) -> bool) -> (Value, bool) {
-        let deadline = Instant::now() + Duration::from_secs(90);
+        let deadline = Deadline::after_secs(90);
         loop {
             let (status, well) = self.status(count);
             if holds(&status) {
                 return (status, well);
             }
-            assert!(Instant::now() < deadline, "{status:#}");
+            assert!(!deadline.has_passed(), "{status:#}");
             std::thread::sleep(Duration::from_millis(300));
         }
     }

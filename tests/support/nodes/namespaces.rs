@@ -1,13 +1,14 @@
 //! Runs the nodes of vm-3node or a similar recipe in namespaces instead of VMs. They start within
 //! seconds, and commands such as `imgbuild deploy` manage them over ssh. See `namespaces/run.sh`.
 
+use crate::support::deadline::Deadline;
 use crate::support::nodes::client::{Client, ClientLimits};
 use crate::support::{etcd_binaries, extract_boot, imgbuild, must, repository, run, scratch};
 use nix::sched::{CloneFlags, setns};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Node names and addresses from the recipe.
 pub const NODES: [(&str, &str); 3] = [
@@ -131,9 +132,9 @@ impl Machines {
             recipe: recipe.to_owned(),
             out: out.to_owned(),
         };
-        let deadline = Instant::now() + Duration::from_secs(300);
+        let deadline = Deadline::after_secs(300);
         while !machines.dir.path().join("ready").exists() {
-            assert!(Instant::now() < deadline, "the nodes do not start");
+            assert!(!deadline.has_passed(), "the nodes do not start");
             std::thread::sleep(Duration::from_millis(100));
         }
         machines
@@ -238,9 +239,9 @@ impl Machines {
     #[track_caller]
     pub fn cycle_power(&self, name: &str, fate: &str) {
         let await_power = |is_on| {
-            let deadline = Instant::now() + Duration::from_secs(300);
+            let deadline = Deadline::after_secs(300);
             while self.is_on(name) != is_on {
-                assert!(Instant::now() < deadline, "{name} ignores its switch");
+                assert!(!deadline.has_passed(), "{name} ignores its switch");
                 std::thread::sleep(Duration::from_millis(100));
             }
         };
@@ -303,14 +304,14 @@ impl Machines {
     /// Like `wait`, but also ends at a report that `is_acceptable`.
     #[track_caller]
     pub fn wait_until(&self, is_acceptable: impl Fn(&str) -> bool) {
-        let deadline = Instant::now() + Duration::from_secs(300);
+        let deadline = Deadline::after_secs(300);
         loop {
             let output = run(&mut self.imgbuild("status"));
             let printed = String::from_utf8_lossy(&output.stdout).into_owned();
             if output.status.success() || is_acceptable(&printed) {
                 return;
             }
-            assert!(Instant::now() < deadline, "{printed}");
+            assert!(!deadline.has_passed(), "{printed}");
             std::thread::sleep(Duration::from_millis(500));
         }
     }

@@ -1,6 +1,7 @@
 //! Nodes in namespaces without an ssh server, whose every step the test takes itself. This lets many
 //! nodes update concurrently, and be powered off at critical moments. See `namespaces/node.sh`.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::files_below;
 use crate::support::{extract_boot, must, repository, run};
 use std::collections::BTreeSet;
@@ -8,7 +9,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn node_script() -> PathBuf {
     repository().join("tests/support/nodes/namespaces/node.sh")
@@ -44,9 +45,9 @@ impl Site {
             .stdin(Stdio::null())
             .spawn()
             .unwrap();
-        let deadline = Instant::now() + Duration::from_secs(20);
+        let deadline = Deadline::after_secs(20);
         while !ready.exists() {
-            assert!(Instant::now() < deadline, "no namespaces within 20 s");
+            assert!(!deadline.has_passed(), "no namespaces within 20 s");
             std::thread::sleep(Duration::from_millis(20));
         }
         Self {
@@ -292,13 +293,9 @@ impl<'a> Node<'a> {
     /// Waits until the node's member serves requests.
     #[track_caller]
     pub fn wait(&self) {
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         while !self.run(&["etcdctl", "get", "x"]).status.success() {
-            assert!(
-                Instant::now() < deadline,
-                "no quorum:\n{}",
-                self.site.logs()
-            );
+            assert!(!deadline.has_passed(), "no quorum:\n{}", self.site.logs());
             std::thread::sleep(Duration::from_millis(200));
         }
     }
@@ -307,9 +304,9 @@ impl<'a> Node<'a> {
     /// which time another node may have seen it and gone down.
     fn await_member(&self) {
         let log = self.etcd_log();
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         while !fs_err::read_to_string(&log).is_ok_and(|log| log.contains("ready to serve client")) {
-            assert!(Instant::now() < deadline, "{}", self.site.logs());
+            assert!(!deadline.has_passed(), "{}", self.site.logs());
             std::thread::sleep(Duration::from_millis(20));
         }
     }

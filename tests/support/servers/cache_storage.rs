@@ -1,10 +1,11 @@
 //! Servers that can host a build cache.
 
+use crate::support::deadline::Deadline;
 use crate::support::tools::conda;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A server process that runs until the test ends.
 pub struct Service(Child);
@@ -61,9 +62,9 @@ pub fn free_port() -> u16 {
 
 /// Waits until `port` accepts connections.
 pub fn wait_for(port: u16) {
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Deadline::after_secs(20);
     while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
-        assert!(Instant::now() < deadline, "the server does not respond");
+        assert!(!deadline.has_passed(), "the server does not respond");
         std::thread::sleep(Duration::from_millis(50));
     }
 }

@@ -1,11 +1,12 @@
 //! Drives Chromium through the W3C WebDriver protocol.
 
+use crate::support::deadline::Deadline;
 use crate::support::{must, run};
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The JSON key of an element reference (WebDriver 11).
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
@@ -107,13 +108,13 @@ impl Browser {
     /// Waits until the page's text contains `wanted`.
     #[track_caller]
     pub fn await_text(&self, wanted: &str, seconds: u64) {
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let deadline = Deadline::after_secs(seconds);
         loop {
             let text = self.text();
             if text.contains(wanted) {
                 return;
             }
-            assert!(Instant::now() < deadline, "no {wanted:?} in:\n{text}");
+            assert!(!deadline.has_passed(), "no {wanted:?} in:\n{text}");
             std::thread::sleep(Duration::from_millis(200));
         }
     }

@@ -1,12 +1,13 @@
 //! A Kubernetes API server that stores its data in a cluster, using the cluster's admin bundle.
 
+use crate::support::deadline::Deadline;
 use crate::support::tools::conda;
 use crate::support::tools::kubernetes::ALL;
 use crate::support::{run, scratch, tool};
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A running API server, killed on drop.
 pub struct ApiServer {
@@ -85,7 +86,7 @@ impl ApiServer {
         let object = format!(
             r#"{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {{"name": "{name}"}}}}"#
         );
-        let deadline = Instant::now() + Duration::from_secs(1200);
+        let deadline = Deadline::after_secs(1200);
         loop {
             let printed = self.post("api/v1/namespaces/default/configmaps", &object);
             if printed.contains("\"uid\"") || printed.contains("AlreadyExists") {
@@ -93,7 +94,7 @@ impl ApiServer {
             }
             let log =
                 || fs_err::read_to_string(self.dir.path().join("kube-apiserver.log")).unwrap();
-            assert!(Instant::now() < deadline, "{name}: {printed}\n{}", log());
+            assert!(!deadline.has_passed(), "{name}: {printed}\n{}", log());
             if self.child.try_wait().unwrap().is_some() {
                 self.restart();
             }

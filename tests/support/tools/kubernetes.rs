@@ -1,12 +1,13 @@
 //! A single-node Kubernetes cluster in a separate network namespace. It uses conda-forge's
 //! binaries, Debian's containerd, and the etcd that imgbuild compiles.
 
+use crate::support::deadline::Deadline;
 use crate::support::nodes::systems::Site;
 use crate::support::tools::conda;
 use crate::support::{etcd_binaries, must, run, scratch, tool};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The conda package with the node components, including kubeadm.
 pub const NODE: &str = "kubernetes-node=1.34.3";
@@ -79,10 +80,10 @@ impl Kubernetes {
     /// Waits until a condition holds.
     #[track_caller]
     pub fn wait_until(&self, what: &str, is: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Deadline::after(TIMEOUT);
         while !is(self) {
             assert!(
-                Instant::now() < deadline,
+                !deadline.has_passed(),
                 "not within {TIMEOUT:?}: {what}\n{}",
                 self.diagnostics()
             );

@@ -1,10 +1,11 @@
 //! Runs Debian's Slurm locally, with a controller and two nodes on loopback and no accounting.
 
+use crate::support::deadline::Deadline;
 use crate::support::{must, scratch, tool};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Timeout for Slurm operations and for test jobs.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -157,10 +158,10 @@ impl Slurm {
 
     #[track_caller]
     fn wait_until(&self, what: &str, is: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Deadline::after(TIMEOUT);
         while !is(self) {
             assert!(
-                Instant::now() < deadline,
+                !deadline.has_passed(),
                 "not within {TIMEOUT:?}: {what}\n{}",
                 self.logs()
             );

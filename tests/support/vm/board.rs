@@ -1,6 +1,7 @@
 //! Boots SD cards on QEMU's Raspberry Pi models, using the card's own firmware files, kernel,
 //! device tree and command line.
 
+use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::first_nodes;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -68,7 +69,7 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(1500);
 /// a user would do. Restarts are logged, and limited in number and time.
 #[track_caller]
 fn await_healthy_board(cluster: &mut Cluster, node: &str) {
-    let begun = Instant::now();
+    let (begun, deadline) = (Instant::now(), Deadline::after(BOOT_TIMEOUT));
     let mut restarts = 0;
     let mut before = cluster.console(node).len();
     while !cluster.node(node).is_healthy() {
@@ -76,7 +77,7 @@ fn await_healthy_board(cluster: &mut Cluster, node: &str) {
         let since = console.get(before..).unwrap_or_default();
         let took = begun.elapsed();
         assert!(
-            took < BOOT_TIMEOUT,
+            !deadline.has_passed(),
             "{node} is not healthy after {took:?}:\n{since}"
         );
         if since.contains("bcm2835_finish_data") {

@@ -1,6 +1,7 @@
 //! A cluster under `imgbuild run`, driven through its standard input and JSON output, and queried
 //! with curl over mutual TLS.
 
+use crate::support::deadline::Deadline;
 use crate::support::nodes::containers::eventually;
 use crate::support::{imgbuild, must, run};
 use imgbuild_base::Arch;
@@ -220,14 +221,14 @@ impl Cluster {
         seconds: u64,
         holds: impl Fn(&BTreeMap<String, NodeView>) -> bool,
     ) {
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let deadline = Deadline::after_secs(seconds);
         loop {
             let nodes = self.nodes.lock().unwrap().clone();
             if holds(&nodes) {
                 return;
             }
             self.assert_running();
-            if Instant::now() > deadline {
+            if deadline.has_passed() {
                 panic!("not within {seconds} s: {what}");
             }
             std::thread::sleep(Duration::from_millis(300));
@@ -313,7 +314,7 @@ impl Cluster {
     /// Waits until `text` appears in a node's console log after byte offset `before`.
     #[track_caller]
     pub fn await_console(&mut self, name: &str, before: usize, text: &str, seconds: u64) {
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let deadline = Deadline::after_secs(seconds);
         loop {
             let console = self.console(name);
             let since = console.get(before..).unwrap_or_default();
@@ -321,7 +322,7 @@ impl Cluster {
                 return;
             }
             assert!(
-                Instant::now() < deadline,
+                !deadline.has_passed(),
                 "no {text:?} within {seconds} s in:\n{since}"
             );
             self.assert_running();
@@ -369,7 +370,7 @@ impl Cluster {
     /// leader elections. Logs how long the retries took, and panics after [`ELECTION`].
     #[track_caller]
     fn ask(&self, node: &str, path: &str, options: &[&str]) -> String {
-        let begun = Instant::now();
+        let (begun, deadline) = (Instant::now(), Deadline::after(ELECTION));
         let mut attempt = 0;
         loop {
             attempt += 1;
@@ -377,7 +378,7 @@ impl Cluster {
             let took = begun.elapsed();
             let printed = String::from_utf8_lossy(&output.stderr);
             assert!(
-                took < ELECTION,
+                !deadline.has_passed(),
                 "{node} did not answer {path} within {ELECTION:?} (it took {took:?}): {printed}"
             );
             if output.status.success() {
@@ -452,11 +453,11 @@ impl Cluster {
     #[track_caller]
     pub fn quit(mut self) {
         self.command("quit");
-        let deadline = Instant::now() + Duration::from_secs(20);
+        let deadline = Deadline::after_secs(20);
         let status = loop {
             match self.child.try_wait().unwrap() {
                 Some(status) => break status,
-                None if Instant::now() > deadline => panic!("imgbuild run did not end"),
+                None if deadline.has_passed() => panic!("imgbuild run did not end"),
                 None => std::thread::sleep(Duration::from_millis(100)),
             }
         };
@@ -471,13 +472,13 @@ impl Cluster {
     #[track_caller]
     pub fn assert_nothing_left(&self) {
         let work = self.work.to_str().unwrap();
-        let deadline = Instant::now() + Duration::from_secs(5);
+        let deadline = Deadline::after_secs(5);
         loop {
             let left = processes_naming(work);
             if left.is_empty() {
                 return;
             }
-            assert!(Instant::now() < deadline, "still running: {left:?}");
+            assert!(!deadline.has_passed(), "still running: {left:?}");
             std::thread::sleep(Duration::from_millis(100));
         }
     }

@@ -1,5 +1,6 @@
 //! Drives the root shell that `access.console = "shell"` provides on a node's serial console.
 
+use crate::support::deadline::Deadline;
 use std::io::{Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
@@ -35,7 +36,7 @@ impl Console {
     #[track_caller]
     pub fn login(socket: &Path, user: &str, password: &str, seconds: u64) -> Self {
         let mut console = Self::open(socket);
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let deadline = Deadline::after_secs(seconds);
         console.answer_prompts(user, "not the password", "Login incorrect", deadline);
         console.answer_prompts(user, password, "# ", deadline);
         console.await_shell(60);
@@ -53,7 +54,7 @@ impl Console {
     /// load may read a line at the wrong prompt or abort the login, so each answer depends only on
     /// the current prompt.
     #[track_caller]
-    fn answer_prompts(&mut self, user: &str, password: &str, wanted: &str, deadline: Instant) {
+    fn answer_prompts(&mut self, user: &str, password: &str, wanted: &str, deadline: Deadline) {
         let mut named = false;
         loop {
             // Strip the node's status reports, which share the console.
@@ -84,14 +85,14 @@ impl Console {
     /// Returns the output after offset `from`, once it contains a prompt or `wanted` and has
     /// stopped growing.
     #[track_caller]
-    fn await_prompt(&self, from: usize, wanted: &str, deadline: Instant) -> String {
+    fn await_prompt(&self, from: usize, wanted: &str, deadline: Deadline) -> String {
         // `login` times out after a minute.
         let patience = Instant::now() + Duration::from_secs(70);
         let mut seen = from;
         loop {
             std::thread::sleep(Duration::from_secs(2));
             let text = self.text();
-            assert!(Instant::now() < deadline, "no {wanted:?}:\n{text}");
+            assert!(!deadline.has_passed(), "no {wanted:?}:\n{text}");
             let new = &text[from..];
             let asked = ["login: ", "Password: ", wanted]
                 .iter()
@@ -126,10 +127,10 @@ impl Console {
 
     #[track_caller]
     fn await_shell(&mut self, seconds: u64) {
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let deadline = Deadline::after_secs(seconds);
         // Input typed before the shell starts reading may be lost, so retry.
         while self.try_run("true", 5).is_err() {
-            assert!(Instant::now() < deadline, "no shell within {seconds} s");
+            assert!(!deadline.has_passed(), "no shell within {seconds} s");
         }
     }
 
@@ -180,8 +181,8 @@ impl Console {
             "echo B$(({n}+0))=; {command}; echo E$(({n}+0))=$?.",
             n = self.commands
         ));
-        let deadline = Instant::now() + Duration::from_secs(seconds);
-        while Instant::now() < deadline {
+        let deadline = Deadline::after_secs(seconds);
+        while !deadline.has_passed() {
             std::thread::sleep(Duration::from_millis(20));
             let text = self.text();
             let Some((_, output)) = text.split_once(&begin) else {

@@ -1,7 +1,8 @@
 //! Power cuts during a node's first boot.
 
+use crate::support::deadline::Deadline;
 use crate::support::vm::cluster::Cluster;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The console message for the first step that writes to a large disk.
 pub const BOOT_PARTITION: &str = "growing the boot partition";
@@ -46,7 +47,7 @@ pub fn await_console<'a>(
     markers: &[&'a str],
     seconds: u64,
 ) -> &'a str {
-    let deadline = Instant::now() + Duration::from_secs(seconds);
+    let deadline = Deadline::after_secs(seconds);
     loop {
         let console = cluster.console(node);
         let since = console.get(before..).unwrap_or_default();
@@ -54,7 +55,7 @@ pub fn await_console<'a>(
             return marker;
         }
         assert!(
-            Instant::now() < deadline,
+            !deadline.has_passed(),
             "none of {markers:?} within {seconds} s in:\n{since}"
         );
         cluster.assert_running();

@@ -1,13 +1,14 @@
 //! A PC with a display and a keyboard but no serial port, which is the default on most hypervisors.
 //! It boots through BIOS, so the display is in text mode and can be read from memory.
 
+use crate::support::deadline::Deadline;
 use crate::support::scratch;
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Address and size of the VGA text buffer, in which characters alternate with colours.
 const TEXT: (u64, u64) = (0xb_8000, 0x8000);
@@ -39,11 +40,11 @@ impl Pc {
         let control = format!("unix:{},server=on,wait=off", socket.display());
         qemu.arg("-qmp").arg(control);
         let qemu = qemu.spawn().unwrap();
-        let deadline = Instant::now() + Duration::from_secs(60);
+        let deadline = Deadline::after_secs(60);
         let control = loop {
             match UnixStream::connect(&socket) {
                 Ok(stream) => break BufReader::new(stream),
-                Err(error) => assert!(Instant::now() < deadline, "QEMU: {error}"),
+                Err(error) => assert!(!deadline.has_passed(), "QEMU: {error}"),
             }
             std::thread::sleep(Duration::from_millis(50));
         };
@@ -110,14 +111,14 @@ impl Pc {
     /// Waits until the screen shows all of `texts`.
     #[track_caller]
     pub fn await_text(&mut self, texts: &[&str], seconds: u64) -> String {
-        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let deadline = Deadline::after_secs(seconds);
         loop {
             let seen = self.text();
             if texts.iter().all(|text| seen.contains(text)) {
                 return seen;
             }
             assert!(
-                Instant::now() < deadline,
+                !deadline.has_passed(),
                 "{texts:?} not within {seconds} s:\n{}",
                 seen.trim_matches(['\n', '\0', ' '])
             );

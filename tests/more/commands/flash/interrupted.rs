@@ -1,6 +1,7 @@
 //! A card must not boot if flashing it was interrupted.
 
 use super::*;
+use crate::support::deadline::Deadline;
 
 /// Returns a flash command wrapped in strace, which delays or fails a system call.
 fn traced(inject: &str, device: &Path) -> Command {
@@ -82,9 +83,9 @@ fn failed_flash_leaves_the_card_unbootable() {
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    let until = Instant::now() + Duration::from_secs(120);
+    let deadline = Deadline::after_secs(120);
     while bytes(&card, 16 * MIB, MIB) == vec![0xEE; 1 << 20] {
-        assert!(Instant::now() < until && flash.try_wait().unwrap().is_none());
+        assert!(!deadline.has_passed() && flash.try_wait().unwrap().is_none());
         std::thread::sleep(Duration::from_millis(50));
     }
     kill_tree(&mut flash);

@@ -1,14 +1,15 @@
 //! Waiting with a limit.
 
-use std::time::{Duration, Instant};
+use crate::support::deadline::Deadline;
+use std::time::Duration;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// For a step that takes seconds on an idle machine.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) fn poll<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> Result<T, String> {
-    let deadline = Instant::now() + TIMEOUT;
-    while Instant::now() < deadline {
+    let deadline = Deadline::after(TIMEOUT);
+    while !deadline.has_passed() {
         if let Some(value) = attempt() {
             return Ok(value);
         }
