@@ -46,11 +46,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 8066bbc5",
-            "n2 d886eb8f",
-            "n3 dd450b42",
-            "controller-0 be3797f2",
-            "controller-1 26fa0854"
+            "n1 24fa7390",
+            "n2 c5d14357",
+            "n3 f3c7c0ac",
+            "controller-0 68014f96",
+            "controller-1 8a28a312"
         ],
         "this changes every node's layer"
     );
