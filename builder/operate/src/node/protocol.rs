@@ -2,7 +2,7 @@
 
 /// The protocol version of the current agent. A release that fixes nodes' scripts increases it, so
 /// that `status` asks for a deploy.
-pub const PROTOCOL_VERSION: u32 = 10;
+pub const PROTOCOL_VERSION: u32 = 11;
 /// The oldest version whose nodes take every command. Older ones need a deploy first.
 pub(super) const OLDEST_SERVED: u32 = 9;
 
