@@ -121,14 +121,16 @@ fn build_hints_work_outside_the_recipe_directory() {
 
     assert!(!output.contains("renew"), "{output}");
 
-    // The last hint must work without etcdctl on the host. Use a subcommand that doesn't need a
-    // running cluster.
-    let line = one(&output, " etcdctl ");
+    let line = one(&output, " status ");
     assert!(
-        line.ends_with("member list") && output.trim_end().ends_with(&line),
+        line.contains(" --watch") && output.trim_end().ends_with(&line),
         "{output}"
     );
-    let mut version = case.paste(&line.replace("member list", "version"));
+    // Its options also let `etcdctl` find the secret, and it needs no etcdctl on the host.
+    let line = line
+        .replace(" status ", " etcdctl ")
+        .replace(" --watch", "");
+    let mut version = case.paste(&format!("{line} version"));
     let version = must(version.env("PATH", "/nowhere"));
     assert!(version.contains("etcdctl version: 3."), "{version}");
 }

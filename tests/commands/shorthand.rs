@@ -8,7 +8,7 @@ use crate::support::{must, must_fail};
 fn only_recipe_is_implied_and_an_unchanged_build_is_brief() {
     let home = Small::new();
     let build = || must(&mut home.imgbuild(&["build", "etcd-0", "--format", "overlay"]));
-    assert_says(&build(), &["written", " etcdctl home member list"]);
+    assert_says(&build(), &["written", " status home --watch"]);
     let again = build();
     assert!(again.lines().count() <= 3, "{again}");
     assert_says(

@@ -12,6 +12,7 @@ use crate::config::{EtcdSetting, client_urls, peer_urls, render_flag};
 use crate::layer::{LayerTree, Owner, plain_path};
 use crate::{ComposeNodeError, data_dir, limits, quote};
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::etcd_options::EtcdSeries;
 use imgbuild_recipe::resolved::MemberNode;
 use sha1::{Digest as _, Sha1};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,10 @@ pub const PRESTART: &str = "usr/local/lib/imgbuild/etcd-prestart";
 const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
 const LOCATION: &str = "usr/local/lib/imgbuild/etcd-location";
 const FOUNDING: &str = "usr/local/lib/imgbuild/etcd-founding";
+
+/// A line of `overlays/etcd/founding`, and its form for etcd 3.5.
+const REPLAY_TIME: &str = "\nREPLAY_SECONDS=1\n";
+const OLD_REPLAY_TIME: &str = "\nREPLAY_SECONDS=5\n";
 
 /// The files that etcd's unit needs before it starts etcd.
 pub const UNIT_NEEDS: [&str; 6] = [
@@ -40,8 +45,12 @@ const SCRIPTS: [(&str, &str); 4] = [
 ];
 
 /// Adds the scripts to a node's layer.
-pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
+pub(crate) fn add(layer: &mut LayerTree, node: MemberNode<'_>) -> Result<(), ComposeNodeError> {
     for (path, script) in SCRIPTS {
+        let script = match (path, node.etcd.series()) {
+            (FOUNDING, Some(EtcdSeries::V3_5)) => script.replace(REPLAY_TIME, OLD_REPLAY_TIME),
+            _ => script.to_owned(),
+        };
         layer.add_file(path, 0o755, Owner::ROOT, script)?;
     }
     Ok(())

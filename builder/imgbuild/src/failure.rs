@@ -144,6 +144,17 @@ fn recipe_errors(error: &AnyError) -> Option<&RecipeErrors> {
     None
 }
 
+/// The failure of a `status` whose verdict is on the screen, and must stay the last line there.
+#[derive(Debug, thiserror::Error)]
+#[error("the cluster is not healthy")]
+pub(crate) struct ShownVerdict;
+
+impl Classified for ShownVerdict {
+    fn class(&self) -> ErrorClass {
+        Failure::Cluster.into()
+    }
+}
+
 /// An error from encoding output or from using the terminal.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PrintError {

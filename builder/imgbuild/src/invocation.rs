@@ -101,6 +101,20 @@ impl CliInvocation {
         }
     }
 
+    /// Returns a copy for the commands that `status` advises. They call the program `imgbuild`, as the rest
+    /// of its report does, and act on the cluster of the output directory `out`.
+    pub(crate) fn for_verdict(&self, out: Option<&Path>) -> Self {
+        let mut places = self.places.clone();
+        if let Some(out) = out {
+            places.extend(["images", "out"].map(|id| (id, format!("--out {}", quoted(out)))));
+        }
+        Self {
+            program: "imgbuild".to_owned(),
+            places,
+            ..self.clone()
+        }
+    }
+
     /// Records the arguments at one subcommand level.
     fn record_arguments(&mut self, grammar: &Command, matches: &ArgMatches) {
         let words = |id: &str| -> Vec<String> {

@@ -15,13 +15,13 @@ use std::path::Path;
 
 impl Credentials {
     /// Derives the credentials from the cluster secret or the user's CA, and the ssh keys if the
-    /// recipe allows deploys. Writes nothing.
+    /// recipe allows deploys. Also returns that secret. Writes nothing.
     pub fn derive(
         project: &Project,
         secret: &SecretOptions,
         authority: &AuthorityFiles,
         events: &Events,
-    ) -> Result<(Self, Option<SshKeys>), AnyError> {
+    ) -> Result<(Self, Option<SshKeys>, ClusterSecret), AnyError> {
         let hint = "it is needed for the administrator's certificate; on machines that must not have it, pass a \
                     copy of a build's admin/ directory with --admin DIR";
         let out = project.out_path();
@@ -29,7 +29,11 @@ impl Credentials {
         let composer = cluster.composer(authority)?;
         let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
         let keys = can_change.then(|| cluster.ssh_keys(&out));
-        Ok((Self::of(&composer)?, keys.transpose()?))
+        Ok((
+            Self::of(&composer)?,
+            keys.transpose()?,
+            cluster.secret.clone(),
+        ))
     }
 
     /// Issues the administrator's credentials.

@@ -1,6 +1,6 @@
 //! Security flaws that earlier releases left on nodes and that a deploy fixes.
 
-use crate::advice::{Advice, Urgency};
+use crate::advice::{Advice, CureOrder, Urgency};
 use crate::node::Protection;
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_recipe::Recipe;
@@ -39,7 +39,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     flaws
         .into_iter()
         .map(|(finding, remedy)| Advice {
-            urgency: Urgency::Now,
+            urgency: Urgency::Now(CureOrder::System.run("deploy NAME")),
             finding,
             remedy: remedy.to_owned(),
         })

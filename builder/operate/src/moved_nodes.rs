@@ -1,7 +1,7 @@
 //! Finds nodes that do not have the recipe's name or address yet.
 
 use crate::addresses::MemberAddress;
-use crate::advice::{Advice, Urgency};
+use crate::advice::{Advice, CureOrder, Urgency};
 use crate::api::Member;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{NodeError, query_each};
@@ -57,7 +57,7 @@ pub fn find_unmoved(
     answers_ssh: impl Fn(&Node) -> Option<bool>,
 ) -> Option<Advice> {
     let mut history = NodeHistory::read(recipe, out);
-    let (mut findings, mut urgency, mut has_forgotten) = (Vec::new(), Urgency::Soon, false);
+    let (mut findings, mut is_urgent, mut has_forgotten) = (Vec::new(), false, false);
     for node in &recipe.nodes {
         let former = history.list_former(&node.name);
         let responds = match node.member() {
@@ -68,7 +68,7 @@ pub fn find_unmoved(
             findings.push(finding);
         } else if !former.is_empty() && responds == Some(false) {
             findings.push(describe_former(&node.name, former));
-            urgency = Urgency::Now;
+            is_urgent = true;
         } else if !former.is_empty() && responds == Some(true) {
             history.forget_former(&node.name);
             has_forgotten = true;
@@ -80,17 +80,22 @@ pub fn find_unmoved(
     }
     // Only an answer proves that a build has reached the nodes.
     let condition = if members.survey.responding().count() == 0 {
-        "if the nodes were in use before that, "
+        "if the nodes were in use, "
     } else {
         ""
     };
+    let step = format!("{condition}run `imgbuild deploy NAME --move`");
     (!findings.is_empty()).then(|| Advice {
-        urgency,
+        urgency: if is_urgent {
+            Urgency::Now(CureOrder::Unfinished.act(&step))
+        } else {
+            Urgency::Soon
+        },
         finding: format!(
             "the recipe's names or addresses have changed: {}",
             findings.join(", ")
         ),
-        remedy: format!("{condition}run `imgbuild deploy NAME --move`, and see {MOVING_PAGE}"),
+        remedy: format!("{step}, and see {MOVING_PAGE}"),
     })
 }
 

@@ -1,6 +1,6 @@
 //! Compares the Secure Boot and encryption of running nodes with their recipe.
 
-use crate::advice::{Advice, Urgency};
+use crate::advice::{Advice, CureOrder, Urgency};
 use crate::node::Protection;
 use imgbuild_base::{AnyError, Digest, Failure, Untrusted};
 use imgbuild_engine::boot_loader::SignedLoader;
@@ -69,9 +69,9 @@ pub fn compare_loaders(
 pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     let name = node.name.as_str();
     let mut all = Vec::new();
-    let mut add = |finding: &str, remedy: String| {
+    let mut add = |finding: &str, step: &str, remedy: String| {
         all.push(Advice {
-            urgency: Urgency::Now,
+            urgency: Urgency::Now(CureOrder::System.act(step.replace("NODE", name))),
             finding: format!("{name} {finding}"),
             remedy,
         });
@@ -80,11 +80,13 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
         if has.signer.is_none() {
             add(
                 "runs a system that is not signed with the cluster's key",
+                "flash NODE with --keep-state, and reset its firmware's keys",
                 reflash_boot_hint(name),
             );
         } else if has.secure_boot == Some(false) {
             add(
                 "has booted without Secure Boot",
+                "enable Secure Boot in the firmware of NODE",
                 "enable it in the firmware, in setup mode or with the cluster's keys".to_owned(),
             );
         }
@@ -92,6 +94,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     if has.runs_changed_files {
         add(
             "has a modified boot partition, and may not boot again",
+            "run `imgbuild deploy NAME`",
             "run `imgbuild deploy NAME` before it restarts, and find out who can write to its disk"
                 .to_owned(),
         );
@@ -100,6 +103,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
         if !subject.ends_with(OPTION_ROM_CA) {
             add(
                 &format!("also boots programs that are signed by {}", Untrusted(&subject)),
+                "remove the foreign certificate from the firmware of NODE",
                 "remove that certificate from db in its firmware; for option ROMs, enrol their hashes \
                  or Microsoft's Option ROM UEFI CA 2023. With `tpm2`, the next boot then needs the \
                  state key".to_owned(),
@@ -107,13 +111,15 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
         }
     }
     match (node.image.encrypt, has.encryption) {
-        (Encryption::Key | Encryption::Tpm2, Encryption::No) => add("is not encrypted", reflash_disk_hint(name)),
+        (Encryption::Key | Encryption::Tpm2, Encryption::No) => add("is not encrypted", "write the image of NODE to its disk again", reflash_disk_hint(name)),
         (Encryption::Tpm2, Encryption::Key) => add(
             "has no key in its TPM, and will ask for one at its next boot",
+            "give NODE a TPM 2.0 and Secure Boot, and restart it",
             "give it a TPM 2.0 and Secure Boot, then restart it; or `imgbuild deploy NAME`, if the recipe has changed".to_owned(),
         ),
         _ if has.is_resealing => add(
             "unlocks its state regardless of the firmware's keys while the signing key is being replaced",
+            "run `imgbuild renew NAME --boot-key`",
             "finish the replacement with `imgbuild renew NAME --boot-key`".to_owned(),
         ),
         _ => {}

@@ -2,17 +2,21 @@
 //! its lock or the records in the output directory.
 
 use crate::addresses::MemberAddress;
-use crate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
+use crate::advice::revocations::{self, Checkout};
+use crate::advice::{
+    Advice, CureOrder, ExpectedCluster, Urgency, advice, consent_flag, cure_foreign_keys, packages,
+    updates,
+};
 use crate::diagnosis::{CheckSubject, Diagnosis, Unchecked};
 use crate::interrupted_restore::InterruptedRestore;
 use crate::moved_nodes::{MemberLookup, find_unmoved};
 use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
 use crate::unchecked::list_unchecked;
 use crate::{admin_copies, flaws, new_secret, protection};
-use imgbuild_base::{DAY, Epoch, date};
+use imgbuild_base::{DAY, Epoch, date, quoted};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
-use imgbuild_pki::Certificate;
+use imgbuild_pki::{Certificate, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
@@ -22,11 +26,13 @@ use std::path::Path;
 const EXPIRY_WARNING_DAYS: u64 = 30;
 
 /// The local files and settings that describe a cluster.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct ClusterRecords<'a> {
     pub recipe: &'a Recipe,
     /// A machine that is used only for monitoring may not have it.
     pub lock: Option<&'a Lock>,
+    /// A machine that is used only for monitoring does not have it.
+    pub secret: Option<&'a ClusterSecret>,
     pub out: &'a Path,
     pub store: Option<&'a Path>,
     pub addresses: &'a [MemberAddress],
@@ -61,9 +67,7 @@ pub fn assess_cluster(
     };
     let answers_ssh = |node: &Node| Some(expected.nodes.get(node.name.as_str())?.is_ok());
     let unmoved = find_unmoved(recipe, records.out, members, answers_ssh);
-    let is_moving = unmoved
-        .as_ref()
-        .is_some_and(|it| it.urgency == Urgency::Now);
+    let is_moving = unmoved.as_ref().is_some_and(Advice::is_urgent);
     let locked = lock.map(|lock| lock.epoch);
     let copies_until = lock.and_then(|lock| admin_copies::find_expiry(recipe, lock, expected.now));
 
@@ -82,13 +86,20 @@ pub fn assess_cluster(
     ));
     let mut more = Vec::from_iter(find_unchecked_nodes(recipe, expected));
     let unchecked = collect_unchecked(diagnosis, records, expected);
-    more.extend(unchecked.iter().filter(|it| it.is_fault).map(|it| Advice {
-        urgency: Urgency::Now,
-        finding: it.to_string(),
-        remedy: it.remedy.clone(),
-    }));
+    more.extend(
+        unchecked
+            .iter()
+            .filter(|it| it.is_fault)
+            .map(|fault| advise_on_unchecked(fault, expected)),
+    );
     more.extend(check_protection(records, expected));
     more.extend(check_trusted_cas(records.cas, expected));
+    more.extend(check_revocations(diagnosis, records, expected));
+    more.extend(updates::check_refusals(
+        &diagnosis.updates,
+        recipe,
+        expected,
+    ));
     more.extend(packages::check_age(expected, lock));
     if let Some(lock) = lock {
         more.extend(copies_until.and_then(|until| check_copies(lock, until, expected.now)));
@@ -96,7 +107,7 @@ pub fn assess_cluster(
         more.extend(new_secret::list_exposed(recipe, lock));
     }
     all.extend(more.into_iter().map(name_recipe));
-    all.sort_by_key(|advice| advice.urgency);
+    all.sort_by_key(|advice| !advice.is_urgent());
     StatusReport {
         advice: all,
         unchecked,
@@ -126,6 +137,41 @@ fn collect_unchecked(
     all
 }
 
+fn advise_on_unchecked(fault: &Unchecked, expected: ExpectedCluster<'_>) -> Advice {
+    let cure = match fault.nodes.first() {
+        None => CureOrder::Startup.act("read etcd's log on the member that is named above"),
+        Some(node) => match expected.nodes.get(node) {
+            Some(Err(failure)) if failure.has_unknown_host_key => cure_foreign_keys(node, expected),
+            Some(Err(_)) => {
+                CureOrder::Power.act(format!("wait for ssh on {node}, or check firewall.ssh"))
+            }
+            _ => CureOrder::Service.read_log(node, ""),
+        },
+    };
+    Advice {
+        urgency: Urgency::Now(cure),
+        finding: fault.to_string(),
+        remedy: fault.remedy.clone(),
+    }
+}
+
+fn check_revocations(
+    diagnosis: &Diagnosis,
+    records: ClusterRecords<'_>,
+    expected: ExpectedCluster<'_>,
+) -> Vec<Advice> {
+    // Without them, no node was asked.
+    let Some((secret, lock)) = records.secret.zip(records.lock) else {
+        return Vec::new();
+    };
+    let checkout = Checkout {
+        recipe: records.recipe,
+        secret,
+        keys: lock.keys(),
+    };
+    revocations::check(checkout, expected, consent_flag(&diagnosis.survey))
+}
+
 /// Returns the recipe's subnet, unless this machine would reach the nodes from an address in it.
 pub fn find_foreign_subnet(recipe: &Recipe) -> Option<String> {
     let (subnet, node) = (recipe.subnet?, recipe.nodes.first()?.address);
@@ -153,7 +199,7 @@ const fn advise_soon(finding: String, remedy: String) -> Advice {
 fn check_restore(diagnosis: &Diagnosis, out: &Path, recipe: &str) -> Option<Advice> {
     let file = InterruptedRestore::of(out).recent_snapshot()?;
     (diagnosis.survey.responding().count() == 0).then(|| Advice {
-        urgency: Urgency::Now,
+        urgency: Urgency::Now(CureOrder::Unfinished.run(format!("restore NAME {}", quoted(&file)))),
         finding: "a restore was interrupted after it had stopped the members".to_owned(),
         remedy: format!("resume it: `imgbuild restore {recipe} {}`", file.display()),
     })
@@ -198,7 +244,7 @@ fn check_trusted_cas(pem: &[u8], expected: ExpectedCluster<'_>) -> Option<Advice
         (!trusted.iter().all(is_known)).then_some(name.as_str())
     }));
     (!names.is_empty()).then(|| Advice {
-        urgency: Urgency::Now,
+        urgency: Urgency::Now(CureOrder::System.run("deploy NAME")),
         finding: format!(
             "a CA that is not in the lock is trusted by {}: revoked keys may work",
             names.join(", ")

@@ -10,7 +10,7 @@ use imgbuild_cluster::Quorum;
 use std::collections::BTreeMap;
 
 /// The reason in the answer of a stranger.
-const STRANGER: &str = "not in this cluster";
+pub const STRANGER: &str = "not in this cluster";
 
 /// The observed state of a cluster.
 #[derive(Clone, Debug, Default)]

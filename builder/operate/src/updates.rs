@@ -3,7 +3,7 @@
 //! The nodes coordinate through keys in the cluster, which `overlays/updates/update` describes.
 
 use crate::addresses::MemberAddress;
-use crate::api::{ApiError, EtcdClient};
+use crate::api::{ApiError, Endpoint, EtcdClient};
 use crate::maintenance_lock::{self, try_each_member};
 use imgbuild_base::Epoch;
 use std::collections::BTreeMap;
@@ -34,6 +34,12 @@ pub struct UpdateReport {
 }
 
 impl UpdateReport {
+    /// Returns why the node has installed nothing, unless the owner has asked for that.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        let reason = self.what.strip_prefix("no update: ")?;
+        (!reason.starts_with("updates are paused")).then_some(reason)
+    }
+
     /// Whether the node runs the first update script, which cannot read current
     /// releases and does not suggest a fix.
     pub fn needs_deploy(&self) -> bool {
@@ -44,8 +50,11 @@ impl UpdateReport {
 
 /// Reads the state of automatic updates from the cluster.
 pub fn status(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<UpdateStatus, ApiError> {
-    let values = try_each_member(addresses, |at| client.get_prefix(at, PREFIX))?;
-    Ok(parse_status(values))
+    try_each_member(addresses, |at| read_status(client, at))
+}
+
+pub(crate) fn read_status(client: &EtcdClient, at: &Endpoint) -> Result<UpdateStatus, ApiError> {
+    client.get_prefix(at, PREFIX).map(parse_status)
 }
 
 fn parse_status(values: BTreeMap<String, String>) -> UpdateStatus {

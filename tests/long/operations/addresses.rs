@@ -207,7 +207,7 @@ fn all_nodes_follow_a_new_router_despite_interruptions() {
     assert_says(&built, &["watch was at 10.40.0.20", "--move"]);
     let status = site.read_status();
     assert_says(&status, &["etcd-1 was at 10.40.0.11", "--move"]);
-    assert!(!status.contains("restart the members"), "{status}");
+    assert!(!status.contains("bring back the members"), "{status}");
     let started = Instant::now();
     let error = must_fail(&mut site.nodes.imgbuild("deploy"), 9);
     assert_says(&error, &["etcd-0 was at 10.40.0.10", "--move"]);

@@ -25,3 +25,4 @@ mod status;
 mod tokens;
 mod troubles;
 mod typo;
+mod verdict;

@@ -103,7 +103,7 @@ impl Composer<'_> {
         if let Some((path, text)) = &rendered.file {
             layer.add_text(path, text.clone())?;
         }
-        first_start::add(layer)?;
+        first_start::add(layer, node)?;
         limits::add(layer, self.recipe, node, target)?;
         if let Some(wished) = &self.recipe.snapshots {
             snapshots::add(layer, self.recipe, node, &files, wished, self.sources)?;

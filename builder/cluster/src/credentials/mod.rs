@@ -9,6 +9,7 @@ mod recorder;
 
 pub use id::CredentialId;
 pub(crate) use recorder::CredentialRecorder;
+pub use recorder::{Grant, find_grant};
 
 use crate::{ETCD_USERS, accounts, sshd, updates};
 use imgbuild_base::Digest;

@@ -3,7 +3,7 @@
 use super::{Credential, CredentialId, CredentialRecord, Derivation};
 use crate::layer::LayerTree;
 use crate::render::credentials::SecretRef;
-use crate::secrets::SecretValues;
+use crate::secrets::{SecretFiles, SecretValues};
 use crate::{ComposeNodeError, KeyGenerations, access};
 use imgbuild_base::{Digest, NodeName};
 use imgbuild_pki::{Certificate, ClusterSecret, KeptKey};
@@ -11,6 +11,60 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{EtcdAccess, Node, Permission, ROOT, Secret, SecretSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
+
+/// Part of the name of each user, role, right and password in etcd.
+const ETCD_USER: &str = "the etcd user";
+
+/// Whether a recipe gives a credential to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grant {
+    Given,
+    Withheld,
+    /// The value is in a file that was not read.
+    Unknown,
+}
+
+impl Credential {
+    /// Whether it is in the cluster's data, rather than in a node's files.
+    pub fn is_of_etcd(&self) -> bool {
+        self.name.contains(ETCD_USER)
+    }
+}
+
+/// Looks for a credential among the node's, apart from those of etcd, without building its layer. So the
+/// present value of a `[[secret]]` counts as given to every node.
+pub fn find_grant(
+    credential: &Credential,
+    recipe: &Recipe,
+    node: &Node,
+    secret: &ClusterSecret,
+    keys: KeyGenerations,
+) -> Grant {
+    let values = SecretValues::new(secret, SecretFiles::new());
+    let recorder = CredentialRecorder::new(recipe, secret, &values);
+    recorder.add_logins(node);
+    let mut is_complete = recorder.add_system_keys(node, keys).is_ok();
+    for secret in &recipe.secrets {
+        let mut owners = recipe.nodes.iter().map(|owner| Some(&owner.name));
+        // Deriving a key may take seconds.
+        if let Some(owner) = owners.find(|owner| name_secret(secret, *owner) == credential.name) {
+            is_complete &= recorder.add_secret(secret, owner).is_ok();
+        }
+    }
+    let id = credential.id.bring_forward(secret);
+    let found = recorder.found.into_inner();
+    match found.unwrap_or_else(PoisonError::into_inner) {
+        given if given.iter().any(|given| given.id == id) => Grant::Given,
+        _ if is_complete => Grant::Withheld,
+        _ => Grant::Unknown,
+    }
+}
+
+fn name_secret(secret: &Secret, node: Option<&NodeName>) -> String {
+    let owner = node.filter(|_| secret.per_node);
+    let owner = owner.map(|node| format!(" of {node}")).unwrap_or_default();
+    format!("the [[secret]] {}{owner}", secret.name)
+}
 
 pub(crate) struct CredentialRecorder<'a> {
     recipe: &'a Recipe,
@@ -108,7 +162,7 @@ impl<'a> CredentialRecorder<'a> {
 
     fn add_etcd_users(&self, rights: &EtcdAccess) -> Result<(), ComposeNodeError> {
         for user in &rights.users {
-            let name = format!("the etcd user {}", user.name);
+            let name = format!("{ETCD_USER} {}", user.name);
             self.add(name.clone(), b"", None);
             if user.roles.iter().any(|role| role.as_str() == ROOT) {
                 self.add(format!("the role root of {name}"), b"", None);
@@ -138,8 +192,6 @@ impl<'a> CredentialRecorder<'a> {
     }
 
     fn add_secret(&self, secret: &Secret, node: Option<&NodeName>) -> Result<(), ComposeNodeError> {
-        let owner = node.filter(|_| secret.per_node);
-        let owner = owner.map(|node| format!(" of {node}")).unwrap_or_default();
         let derivation = match secret.source {
             SecretSource::Derived { generation, .. } => {
                 let key = KeptKey::Value(secret.name.to_string(), generation);
@@ -149,8 +201,7 @@ impl<'a> CredentialRecorder<'a> {
             _ => None,
         };
         let value = self.values.get(secret, node)?;
-        let name = format!("the [[secret]] {}{owner}", secret.name);
-        self.add(name, value.expose(), derivation);
+        self.add(name_secret(secret, node), value.expose(), derivation);
         Ok(())
     }
 

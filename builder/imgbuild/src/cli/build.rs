@@ -258,11 +258,7 @@ fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation
     } else {
         format!("--out {} ", quoted(&built.out))
     };
-    let look = match built.facts.quorum.members() {
-        0 => format!("status {out}NAME"),
-        _ => format!("etcdctl {out}NAME member list"),
-    };
-    let look = invocation.follow_up_command(&look);
+    let look = invocation.follow_up_command(&format!("status {out}NAME --watch"));
     text.push_str(&format!("once the nodes are running: {look}"));
     text
 }

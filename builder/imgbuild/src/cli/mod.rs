@@ -42,7 +42,10 @@ mod signing;
 mod ssh_keys;
 mod stage;
 mod status;
+mod status_message;
+mod status_report;
 mod status_text;
+mod status_watch;
 mod store;
 mod updates;
 mod usage;
@@ -92,7 +95,9 @@ pub(crate) fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            terminal.print_error(&error);
+            if !error.is::<failure::ShownVerdict>() {
+                terminal.print_error(&error);
+            }
             ExitCode::from(failure::exit_code(error.class().failure))
         }
     }

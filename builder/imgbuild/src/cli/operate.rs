@@ -20,6 +20,7 @@ use imgbuild_operate::running_etcd::add_listed_members;
 use imgbuild_operate::snapshot;
 use imgbuild_operate::status::find_foreign_subnet;
 use imgbuild_operate::survey::Survey;
+use imgbuild_pki::ClusterSecret;
 use std::collections::BTreeMap;
 
 /// The progress message of a diagnosis, which takes long with a large database.
@@ -33,6 +34,10 @@ pub(crate) struct ClusterConnection {
     pub(super) credentials: Credentials,
     /// The recipe's subnet, if its addresses are used and this machine is outside it.
     pub(super) foreign_subnet: Option<String>,
+    /// `None` with `--admin`.
+    pub(super) secret: Option<ClusterSecret>,
+    /// Whether the recipe has `[updates]`.
+    pub(super) has_updates: bool,
     all: ClusterAddresses,
     /// Whether those are the recipe's addresses, and so the ones that etcd lists.
     is_direct: bool,
@@ -54,12 +59,14 @@ impl ClusterConnection {
     /// Loads the credentials and locates the nodes.
     pub(crate) fn new(terminal: &Terminal, args: &ClusterArgs) -> Result<Self> {
         let project = Project::find(&args.name)?;
-        let (credentials, keys) = match &args.admin {
-            Some(admin) => (Credentials::read(admin)?, None),
+        let (credentials, keys, secret) = match &args.admin {
+            Some(admin) => (Credentials::read(admin)?, None, None),
             None => {
                 let authority = args.keys.authority.files();
                 let secret = args.keys.opening.options(args.keys.secret.as_ref());
-                Credentials::derive(&project, &secret, &authority, &terminal.events())?
+                let (credentials, keys, secret) =
+                    Credentials::derive(&project, &secret, &authority, &terminal.events())?;
+                (credentials, keys, Some(secret))
             }
         };
         let given = args.endpoints.iter().map(|url| {
@@ -103,6 +110,8 @@ impl ClusterConnection {
             credentials,
             addresses: all.members.clone(),
             foreign_subnet,
+            secret,
+            has_updates: project.recipe.updates.is_some(),
             all,
             is_direct,
             keys,

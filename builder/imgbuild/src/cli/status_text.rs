@@ -5,11 +5,39 @@ use crate::messages::operate as messages;
 use crate::terminal::render_table;
 use imgbuild_base::{ByteSize, DAY, Epoch, Untrusted, date};
 use imgbuild_engine::project::epoch::system_time;
+use imgbuild_operate::survey::{MemberRole, STRANGER};
+use imgbuild_recipe::Recipe;
 
-pub(super) fn format_status(status: &messages::Status) -> String {
+/// In columns.
+const WIDTH: usize = 80;
+/// Precedes the continuation of a wrapped line.
+const INDENT: &str = "  ";
+
+pub(super) fn format_status(status: &messages::Status, recipe: &Recipe) -> String {
+    let sections = [
+        format_members(&status.members).map(|table| table + &describe_tolerance(status)),
+        format_others(&status.others),
+        format_systems(&status.nodes),
+        format_resources(&status.nodes, recipe),
+        super::disks::format_table(&status.nodes),
+        format_snapshots(&status.nodes),
+        format_findings(status),
+        format_copies(status),
+        // It stays one line, for programs and for pasting.
+        Some(status.verdict.clone()),
+    ];
+    let text = Vec::from_iter(sections.into_iter().flatten()).join("\n\n");
+    // Names, versions and reasons come from the members and are untrusted.
+    Untrusted(text).lines()
+}
+
+fn render_rows(head: &[&str], rows: &[Vec<String>]) -> Option<String> {
+    (!rows.is_empty()).then(|| render_table(head, rows))
+}
+
+fn format_members(members: &[messages::Member]) -> Option<String> {
     let now = system_time().seconds();
-    let rows: Vec<Vec<String>> = status
-        .members
+    let rows: Vec<Vec<String>> = members
         .iter()
         .map(|member| {
             let known = |cell: &dyn Fn(&messages::Answer) -> Option<String>| {
@@ -30,7 +58,7 @@ pub(super) fn format_status(status: &messages::Status) -> String {
                     let until = answer.certificate_until?;
                     Some(format!("{} days", until.saturating_sub(now) / 86_400))
                 }),
-                member.state.clone(),
+                shorten_state(member).to_owned(),
             ]
         })
         .collect();
@@ -43,105 +71,79 @@ pub(super) fn format_status(status: &messages::Status) -> String {
         "certificate",
         "state",
     ];
-    let others: Vec<Vec<String>> = status
-        .others
-        .iter()
-        .map(|other| vec![other.node.clone(), other.state.clone()])
-        .collect();
-    let mut tables = Vec::new();
-    if !rows.is_empty() {
-        tables.push(render_table(&head, &rows));
-    }
-    if !others.is_empty() {
-        tables.push(render_table(&["node", "state"], &others));
-    }
-    if !status.nodes.is_empty() {
-        tables.push(format_nodes(&status.nodes));
-    }
-    tables.extend(super::disks::format_table(&status.nodes));
-    tables.extend(format_snapshots(&status.nodes));
-    let mut text = tables.join("\n\n");
-    text.push_str(&match status.may_fail {
-        None if rows.is_empty() => String::new(),
-        // The advice explains it.
-        None if status.members.iter().all(|it| it.answer.is_none()) => String::new(),
-        None => "\nno quorum".to_owned(),
-        Some(0) => "\ntolerates no further failures".to_owned(),
-        Some(some) => format!(
-            "\ntolerates the failure of {some} more of {} members",
-            rows.len()
-        ),
-    });
-    for unchecked in status.unchecked.iter().filter(|it| !it.urgent) {
-        text.push_str(&format!(
-            "\nnote: {}\n  {}",
-            unchecked.finding, unchecked.remedy
-        ));
-    }
-    for advice in &status.to_do {
-        let mark = if advice.urgent { "now" } else { "soon" };
-        text.push_str(&format!(
-            "\n{mark}: {}\n  {}",
-            advice.finding, advice.remedy
-        ));
-    }
-    if let Some(until) = status.copies_until
-        && !status.copies_last_long
-    {
-        let until = u32::try_from(until).map_or(Epoch::ZERO, Epoch::from_u32);
-        text.push_str(&format!(
-            "\n\ncertificates were renewed. Older copies of admin/ expire on {}:\n{}",
-            date(until),
-            stage::format_copies(&status.copies)
-        ));
-    }
-    // Names, versions and reasons come from the members and are untrusted.
-    Untrusted(text).lines()
+    render_rows(&head, &rows)
 }
 
-fn format_nodes(nodes: &[messages::NodeState]) -> String {
+/// Returns a line to append. The findings report a lost quorum.
+fn describe_tolerance(status: &messages::Status) -> String {
+    match status.may_fail {
+        None => String::new(),
+        Some(0) => "\ntolerates no further failures".to_owned(),
+        Some(count) => {
+            let members = status.members.len();
+            format!("\ntolerates the failure of {count} more of {members} members")
+        }
+    }
+}
+
+/// The findings have the reason why a member does not respond.
+fn shorten_state(member: &messages::Member) -> &str {
+    match member.state.as_str() {
+        STRANGER => "other cluster",
+        _ if member.answer.is_none() => "no answer",
+        state if state == MemberRole::Lost.as_str() => "no leader",
+        state => state,
+    }
+}
+
+fn format_others(others: &[messages::OtherNode]) -> Option<String> {
+    let row = |other: &messages::OtherNode| vec![other.node.clone(), other.state.clone()];
+    render_rows(&["node", "state"], &Vec::from_iter(others.iter().map(row)))
+}
+
+fn format_systems(nodes: &[messages::NodeState]) -> Option<String> {
+    let row = |node: &messages::NodeState| {
+        vec![
+            node.node.clone(),
+            match (node.on_trial, node.fallback) {
+                (true, _) => format!("{} on trial", node.generation),
+                (false, Some(_)) => format!("{} never booted", node.generation),
+                (false, None) => node.generation.to_string(),
+            },
+            node.shared_layers.clone().unwrap_or_else(|| "-".to_owned()),
+            match node.layers_of_checkout {
+                Some(true) => "same",
+                Some(false) => "differs",
+                None => "unknown",
+            }
+            .to_owned(),
+            node.kernel.clone(),
+        ]
+    };
+    let head = ["node", "generation", "layers", "checkout", "kernel"];
+    render_rows(&head, &Vec::from_iter(nodes.iter().map(row)))
+}
+
+fn format_resources(nodes: &[messages::NodeState], recipe: &Recipe) -> Option<String> {
+    let is_signed = recipe.image.secure_boot.is_own();
+    let is_encrypted = recipe.nodes.iter().any(|node| node.image.encrypt.is_on());
     let size = |bytes| ByteSize::bytes(bytes).to_string();
-    let rows: Vec<Vec<String>> = nodes
-        .iter()
-        .map(|node| {
-            vec![
-                node.node.clone(),
-                match (node.on_trial, node.fallback) {
-                    (true, _) => format!("{} on trial", node.generation),
-                    (false, Some(_)) => format!("{} never booted", node.generation),
-                    (false, None) => node.generation.to_string(),
-                },
-                node.shared_layers.clone().unwrap_or_else(|| "-".to_owned()),
-                match node.layers_of_checkout {
-                    Some(true) => "same",
-                    Some(false) => "differs",
-                    None => "unknown",
-                }
-                .to_owned(),
-                node.kernel.clone(),
-                format!("{} h", node.uptime / 3600),
-                size(node.memory_available),
-                size(node.disk_free),
-                size(node.written),
-                node.secure_boot.unwrap_or("-").to_owned(),
-                node.encrypt.to_owned(),
-            ]
-        })
-        .collect();
-    let head = [
-        "node",
-        "generation",
-        "layers",
-        "checkout",
-        "kernel",
-        "up",
-        "free memory",
-        "free in /var",
-        "written",
-        "Secure Boot",
-        "encrypted",
-    ];
-    render_table(&head, &rows)
+    let row = |node: &messages::NodeState| {
+        let mut row = vec![
+            node.node.clone(),
+            format!("{} h", node.uptime / 3600),
+            size(node.memory_available),
+            size(node.disk_free),
+            size(node.written),
+        ];
+        row.extend(is_signed.then(|| node.secure_boot.unwrap_or("-").to_owned()));
+        row.extend(is_encrypted.then(|| node.encrypt.to_owned()));
+        row
+    };
+    let mut head = vec!["node", "up", "free memory", "free in /var", "written"];
+    head.extend(is_signed.then_some("Secure Boot"));
+    head.extend(is_encrypted.then_some("encrypted"));
+    render_rows(&head, &Vec::from_iter(nodes.iter().map(row)))
 }
 
 /// Formats the ages of the last snapshots, if any node takes some.
@@ -158,5 +160,68 @@ fn format_snapshots(nodes: &[messages::NodeState]) -> Option<String> {
         Some(vec![node.node.clone(), local, off_site])
     };
     let rows: Vec<Vec<String>> = nodes.iter().filter_map(row).collect();
-    (!rows.is_empty()).then(|| render_table(&["node", "last snapshot", "off-site"], &rows))
+    render_rows(&["node", "last snapshot", "off-site"], &rows)
+}
+
+fn format_findings(status: &messages::Status) -> Option<String> {
+    let notes = status.unchecked.iter().filter(|check| !check.urgent);
+    let notes = notes.map(|check| ("note", &check.finding, &check.remedy));
+    let to_do = status.to_do.iter().map(|advice| {
+        let mark = if advice.urgent { "now" } else { "soon" };
+        (mark, &advice.finding, &advice.remedy)
+    });
+    let format = |(mark, finding, remedy)| wrap(&format!("{mark}: {finding}\n{INDENT}{remedy}"));
+    let findings: Vec<String> = notes.chain(to_do).map(format).collect();
+    (!findings.is_empty()).then(|| findings.join("\n"))
+}
+
+fn format_copies(status: &messages::Status) -> Option<String> {
+    let until = status.copies_until.filter(|_| !status.copies_last_long)?;
+    let until = u32::try_from(until).map_or(Epoch::ZERO, Epoch::from_u32);
+    Some(wrap(&format!(
+        "certificates were renewed. Older copies of admin/ expire on {}:\n{}",
+        date(until),
+        stage::format_copies(&status.copies)
+    )))
+}
+
+/// Breaks long lines at spaces, except those in backticks: a command must stay fit for pasting.
+fn wrap(text: &str) -> String {
+    let mut lines = Vec::new();
+    for line in text.lines() {
+        let words = line.trim_start();
+        let indent = &line[..line.len() - words.len()];
+        let mut is_quoted = false;
+        let mut words = words.split(|char| {
+            is_quoted ^= char == '`';
+            char == ' ' && !is_quoted
+        });
+        let mut current = format!("{indent}{}", words.next().unwrap_or_default());
+        for word in words {
+            if current.chars().count() + word.chars().count() < WIDTH {
+                current.push(' ');
+            } else {
+                lines.push(current);
+                current = if indent.is_empty() { INDENT } else { indent }.to_owned();
+            }
+            current.push_str(word);
+        }
+        lines.push(current);
+    }
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wrapping_keeps_commands_whole() {
+        let (filler, command) = ("x".repeat(60), "`imgbuild member home replace etcd-1`");
+        let wrapped = wrap(&format!(
+            "now: {filler} run {command} soon\n    {filler} {filler}"
+        ));
+        let expected = format!("now: {filler} run\n  {command} soon\n    {filler}\n    {filler}");
+        assert_eq!(wrapped, expected);
+    }
 }

@@ -12,6 +12,9 @@ use std::path::PathBuf;
 pub(crate) struct Status {
     /// True if nothing is urgent; otherwise the exit code is 9.
     pub(crate) well: bool,
+    /// The last line of the text. It begins with `healthy`, or else names the next step. If that is a
+    /// command, it is complete, and in backticks.
+    pub(crate) verdict: String,
     /// Number of additional members that can fail without losing quorum; null if quorum is already
     /// lost, or without etcd.
     pub(crate) may_fail: Option<usize>,
@@ -46,7 +49,7 @@ pub(crate) struct Status {
 /// A check that was not made.
 #[derive(Debug, PartialEq, Serialize, JsonSchema)]
 pub(crate) struct Unchecked {
-    /// `data`, `writes`, `key-count`, `clock`, `system`, `etcd-space` or `lock`.
+    /// `data`, `writes`, `key-count`, `clock`, `system`, `etcd-space`, `lock` or `updates`.
     pub(crate) check: &'static str,
     /// The nodes that it concerns; empty for the whole cluster.
     pub(crate) nodes: Vec<String>,

@@ -151,6 +151,11 @@ impl Terminal {
         }
     }
 
+    /// Whether [`Self::print_result`] writes to a terminal.
+    pub(crate) fn shows_results(&self) -> bool {
+        !self.style.json && io::stdout().is_terminal()
+    }
+
     /// Prints a closing summary of a result that is stored elsewhere, expanding any suggested
     /// commands. `--quiet` suppresses it, and failing to write it is not an error.
     pub(crate) fn print_summary(&self, text: &str) {

@@ -1,5 +1,6 @@
 //! Certificates that have expired, will expire soon, or are refused.
 
+use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::api::{
     WRONG_CLUSTER_HINT, is_not_yet_valid, is_refused_certificate, is_untrusted_certificate,
@@ -39,7 +40,7 @@ pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Ve
             expired.entry(date(until)).or_default().push(name);
         } else if days < WARNING_DAYS {
             let urgency = if days < URGENT_DAYS {
-                Urgency::Now
+                Urgency::Now(cure_by_renewal(CureOrder::System, expected))
             } else {
                 Urgency::Soon
             };
@@ -52,7 +53,12 @@ pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Ve
     let mut all: Vec<Advice> = expired
         .iter()
         .map(|(date, names)| format!("the certificates expired on {date} ({})", names.join(", ")))
-        .map(|finding| advice(Urgency::Now, finding))
+        .map(|finding| {
+            advice(
+                Urgency::Now(cure_by_renewal(CureOrder::Certificates, expected)),
+                finding,
+            )
+        })
         .collect();
     let is_only_cause = |it: &SurveyedMember| it.answer.is_err() && it.expired_on().is_none();
     if let Some(until) = past_admin_expiry(expected)
@@ -60,7 +66,7 @@ pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Ve
         && survey.members.iter().any(is_only_cause)
     {
         all.push(Advice {
-            urgency: Urgency::Now,
+            urgency: Urgency::Now(cure_by_renewal(CureOrder::Certificates, expected)),
             finding: format!("the administrator's certificate expired on {}", date(until)),
             remedy: format!(
                 "if the certificates were renewed elsewhere, use that lock or its admin/ directory; \
@@ -70,6 +76,15 @@ pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Ve
     }
     all.extend(soon);
     all
+}
+
+/// Returns the first step towards new certificates.
+fn cure_by_renewal(order: CureOrder, expected: ExpectedCluster<'_>) -> Cure {
+    match &expected.upkeep.builtin {
+        Some(name) => order.run(format!("init --from {name}")),
+        None if expected.upkeep.can_deploy => order.run("renew NAME"),
+        None => order.act("follow \"Renewing certificates\" in docs/certificates.md"),
+    }
 }
 
 /// Returns the earliest known expiry for each member and node.
@@ -125,7 +140,7 @@ pub(super) fn check_clock(
     let time = expected.nodes.get(&member.name)?.as_ref().ok()?.time?;
     let days = expected.now.seconds().checked_sub(time.seconds())? / DAY;
     (member.answer.is_err() && days > 0).then(|| Advice {
-        urgency: Urgency::Now,
+        urgency: Urgency::Now(cure_by_renewal(CureOrder::Certificates, expected)),
         finding: format!(
             "the clock of {} is {days} days behind, so it considers the other members' certificates not yet valid",
             member.name

@@ -1,5 +1,6 @@
 //! Advice on the files that a reboot would lose.
 
+use super::cure::CureOrder;
 use super::finding::{Advice, Urgency};
 use crate::data_loss;
 use crate::node::NodeState;
@@ -10,7 +11,7 @@ pub(super) fn check(name: &str, state: &NodeState, recipe: &str) -> Vec<Advice> 
     if !state.update_held_by.is_empty() {
         let paths = state.update_held_by.join(", ");
         all.push(Advice {
-            urgency: Urgency::Now,
+            urgency: Urgency::Now(CureOrder::System.act(format!("declare the data of {name} in the recipe, and deploy"))),
             finding: format!(
                 "{name} does not install its automatic update, because the reboot would lose {}",
                 Untrusted(&paths)

@@ -1,40 +1,44 @@
 //! Members whose etcd does not start for a known reason: they wait for others, or have lost data.
 
 use super::finding::{Advice, ExpectedCluster, Urgency};
-use crate::node::{AwaitedMembers, EtcdStart};
+use super::recovery::{self, find_report};
+use crate::node::{AwaitedMembers, StartFailure};
 use crate::survey::Survey;
 use std::collections::{BTreeMap, BTreeSet};
 
-fn list_reports(expected: ExpectedCluster<'_>) -> impl Iterator<Item = (&str, &EtcdStart)> {
-    let nodes = expected.nodes.iter();
-    nodes.filter_map(|(name, state)| Some((name.as_str(), &state.as_ref().ok()?.etcd_start)))
-}
-
-pub(super) fn is_any_waiting(expected: ExpectedCluster<'_>) -> bool {
-    list_reports(expected).any(|(_, start)| start.is_waiting())
-}
-
-pub(super) fn is_explained(member: &str, expected: ExpectedCluster<'_>) -> bool {
-    list_reports(expected).any(|(name, start)| name == member && start.is_explained())
+pub(super) fn is_any_waiting(survey: &Survey, expected: ExpectedCluster<'_>) -> bool {
+    let members = survey.members.iter();
+    members
+        .filter_map(|member| find_report(member, expected))
+        .any(|start| start.is_waiting())
 }
 
 pub(super) fn check(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut waiting: BTreeMap<&AwaitedMembers, Vec<&str>> = BTreeMap::new();
     let mut losses = Vec::new();
-    for (name, start) in list_reports(expected) {
-        // It has started since its node was queried.
-        if survey.responding().any(|(member, _)| member.name == name) {
+    for member in &survey.members {
+        let (name, Some(start)) = (member.name.as_str(), find_report(member, expected)) else {
             continue;
-        }
-        if start.is_waiting() {
+        };
+        if let Some(failure) = start.failure {
+            let finding = format!("etcd does not start on {name}: {}", describe(failure));
+            losses.push(recovery::advise(finding, name, survey, expected));
+        } else {
             waiting.entry(&start.awaited).or_default().push(name);
-        } else if start.is_rolled_back {
-            losses.push(advise_on_rollback(name, survey, expected.recipe));
         }
     }
     let waits = waiting.into_iter();
     let waits = waits.map(|(awaited, names)| advise_on_wait(&names, awaited, survey, expected));
     waits.chain(losses).collect()
+}
+
+const fn describe(failure: StartFailure) -> &'static str {
+    match failure {
+        StartFailure::NewDisk => "it has a new disk",
+        StartFailure::RolledBack => "its disk was rolled back to an older copy",
+        StartFailure::DamagedDatabase => "its database is damaged",
+        StartFailure::DamagedLog => "its write-ahead log is damaged",
+    }
 }
 
 fn join(names: &BTreeSet<String>) -> String {
@@ -48,59 +52,46 @@ fn advise_on_wait(
     survey: &Survey,
     expected: ExpectedCluster<'_>,
 ) -> Advice {
-    let (silent, with_data) = (join(&awaited.silent), join(&awaited.with_data));
-    let mut reasons = Vec::new();
-    if !silent.is_empty() {
-        reasons.push(format!("no answer from {silent}"));
-    }
-    if !with_data.is_empty() {
-        reasons.push(format!("the data is on {with_data}, without a quorum"));
-    }
+    let finding = describe_wait(names, awaited);
+    let silent = join(&awaited.silent);
     let remedy = if survey.failure_tolerance().is_some() {
         "the cluster has a quorum: check the network between the nodes".to_owned()
-    } else if with_data.is_empty() {
+    } else if awaited.with_data.is_empty() {
         format!(
             "if this cluster ever ran, switch on {silent}, which may have its data, and check the \
              network between the nodes. A new cluster needs every member too: the only other way \
-             is to build without {silent}, which gives a different cluster"
+             is to build without {silent}, and to write the disks of all other members again"
         )
+    } else if silent.is_empty() {
+        return recovery::advise(finding, names[0], survey, expected);
     } else {
-        let more = if silent.is_empty() {
-            "more members that have data"
-        } else {
-            &silent
-        };
         format!(
-            "switch on {more}. If too few have data for a quorum, run `imgbuild restore {} \
+            "switch on {silent}. If too few have data for a quorum, run `imgbuild restore {} \
              --from-survivor`",
             expected.recipe
         )
     };
+    Advice {
+        // A silent node has a finding of its own.
+        urgency: Urgency::Now(recovery::await_quorum()),
+        finding,
+        remedy,
+    }
+}
+
+fn describe_wait(names: &[&str], awaited: &AwaitedMembers) -> String {
+    let mut reasons = Vec::new();
+    if !awaited.silent.is_empty() {
+        reasons.push(format!("no answer from {}", join(&awaited.silent)));
+    }
+    if !awaited.with_data.is_empty() {
+        let with_data = join(&awaited.with_data);
+        reasons.push(format!("the data is on {with_data}, without a quorum"));
+    }
     let verbs = if names.len() == 1 {
         "has no data, and waits"
     } else {
         "have no data, and wait"
     };
-    Advice {
-        urgency: Urgency::Now,
-        finding: format!("{} {verbs}: {}", names.join(", "), reasons.join("; ")),
-        remedy,
-    }
-}
-
-fn advise_on_rollback(name: &str, survey: &Survey, recipe: &str) -> Advice {
-    let first = if survey.failure_tolerance().is_some() {
-        ""
-    } else {
-        "once the other members have a quorum, "
-    };
-    Advice {
-        urgency: Urgency::Now,
-        finding: format!(
-            "etcd does not start on {name}: its disk was rolled back to an older copy"
-        ),
-        remedy: format!(
-            "{first}run `imgbuild member {recipe} replace {name}`, which copies the data from the others"
-        ),
-    }
+    format!("{} {verbs}: {}", names.join(", "), reasons.join("; "))
 }

@@ -1,34 +1,59 @@
 //! The remedies for what the diagnosis has found, and for a cluster without a quorum.
 
+use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
+use super::recovery;
 use crate::diagnosis::{ClusterFault, Diagnosis};
 use crate::survey::Survey;
 
-pub(super) fn advise_on_faults(diagnosis: &Diagnosis, recipe: &str) -> Vec<Advice> {
-    let faults = diagnosis.list_faults().into_iter().map(|fault| Advice {
-        urgency: Urgency::Now,
-        finding: fault.to_string(),
-        remedy: describe_remedy(fault, &diagnosis.survey, recipe),
-    });
-    faults.collect()
+pub(super) fn advise_on_faults(
+    diagnosis: &Diagnosis,
+    expected: ExpectedCluster<'_>,
+) -> Vec<Advice> {
+    let faults = diagnosis.list_faults().into_iter();
+    faults
+        .map(|fault| advise_on_fault(fault, &diagnosis.survey, expected))
+        .collect()
 }
 
-fn describe_remedy(fault: ClusterFault<'_>, survey: &Survey, recipe: &str) -> String {
-    match fault {
-        ClusterFault::Stranger(name) => {
-            let is_new = survey.find_by_name(name).is_some_and(|it| survey.lacks(it));
-            let verb = if is_new { "add" } else { "replace" };
-            format!("run `imgbuild member {recipe} {verb} {name}`, which sets its own data aside")
+fn advise_on_fault(
+    fault: ClusterFault<'_>,
+    survey: &Survey,
+    expected: ExpectedCluster<'_>,
+) -> Advice {
+    let (finding, recipe) = (fault.to_string(), expected.recipe);
+    let (cure, remedy) = match fault {
+        ClusterFault::Stranger(name) => return recovery::advise(finding, name, survey, expected),
+        ClusterFault::OddData(name) => (replace_member(name), describe_replacement(name, recipe)),
+        ClusterFault::TwoClusters(_) | ClusterFault::UndecidedData(_) => {
+            (choose_copy(), describe_choice(recipe))
         }
-        ClusterFault::OddData(name) => format!(
-            "run `imgbuild member {recipe} replace {name} --yes`. Its disk may be failing: consider \
-             a new one first"
+        ClusterFault::FailedWrite { member, .. } => (
+            CureOrder::Startup.read_log(member, "etcd"),
+            format!("check its log: `imgbuild logs {recipe} {member} etcd`"),
         ),
-        ClusterFault::TwoClusters(_) | ClusterFault::UndecidedData(_) => describe_choice(recipe),
-        ClusterFault::FailedWrite { member, .. } => {
-            format!("check its log: `imgbuild logs {recipe} {member} etcd`")
-        }
+    };
+    Advice {
+        urgency: Urgency::Now(cure),
+        finding,
+        remedy,
     }
+}
+
+/// For a member that runs with wrong data.
+pub(super) fn replace_member(name: &str) -> Cure {
+    CureOrder::Member.run(format!("member NAME replace {name} --yes"))
+}
+
+pub(super) fn describe_replacement(name: &str, recipe: &str) -> String {
+    format!(
+        "run `imgbuild member {recipe} replace {name} --yes`. Its disk may be failing: consider a \
+         new one first"
+    )
+}
+
+pub(super) fn choose_copy() -> Cure {
+    CureOrder::Data.act("find out which member has the right data, as described above")
 }
 
 /// Returns the steps for members that contradict each other without a majority.
@@ -49,18 +74,22 @@ pub(super) fn is_unreachable(survey: &Survey, expected: ExpectedCluster<'_>) -> 
 
 pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Option<Advice> {
     let is_unreachable = is_unreachable(survey, expected);
-    let (finding, remedy) = if !is_unreachable {
+    let (finding, cure, remedy) = if !is_unreachable {
         if survey.failure_tolerance().is_some() || survey.members.is_empty() {
             return None;
         }
         (
             "no quorum: writes fail, and reads may return stale data".to_owned(),
-            "restart the members that are down. If they run with new disks, they wait for \
-             `imgbuild restore NAME --from-survivor`",
+            // Each member that is down has a finding of its own.
+            recovery::await_quorum(),
+            "bring back the members that are down",
         )
     } else if let Some(subnet) = expected.foreign_subnet {
         (
             format!("the cluster is unreachable, and this machine is outside its subnet {subnet}"),
+            CureOrder::Power.act(format!(
+                "switch on the nodes, and check the route to {subnet}"
+            )),
             "connect this machine to that network, or check the route to it",
         )
     } else {
@@ -72,20 +101,20 @@ pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Op
         };
         (
             "the cluster is unreachable: no node responds".to_owned(),
+            recovery::await_quorum(),
             remedy,
         )
     };
-    let remedy = expected.fill_recipe_name(remedy);
     let remedy = match (expected.is_moving, is_unreachable) {
         (true, false) => "finish the move; the members' data is still on their disks".to_owned(),
         // The former addresses may be those of images that never ran.
-        (true, true) => remedy,
+        (true, true) => remedy.to_owned(),
         (false, _) => {
             format!("{remedy}. If the nodes' addresses have changed, see docs/moving-nodes.md")
         }
     };
     Some(Advice {
-        urgency: Urgency::Now,
+        urgency: Urgency::Now(cure),
         finding,
         remedy,
     })

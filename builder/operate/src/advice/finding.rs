@@ -1,23 +1,44 @@
 //! The form of advice, and the context that it depends on.
 
+use super::cure::Cure;
 use crate::node::NodeReplies;
 use imgbuild_base::Epoch;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Urgency {
     /// Something is broken, or will break within days.
-    Now,
+    Now(Cure),
     /// The cluster still works, but needs attention.
     Soon,
 }
 
 /// A problem and its remedy.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advice {
     pub urgency: Urgency,
     pub finding: String,
+    /// May have alternatives and conditions, unlike the cure.
     pub remedy: String,
+}
+
+impl Advice {
+    pub const fn cure(&self) -> Option<&Cure> {
+        match &self.urgency {
+            Urgency::Now(cure) => Some(cure),
+            Urgency::Soon => None,
+        }
+    }
+
+    pub const fn is_urgent(&self) -> bool {
+        self.cure().is_some()
+    }
+}
+
+/// Returns the step to take next, or `None` if the cluster is healthy.
+pub fn choose_cure(advice: &[Advice]) -> Option<&Cure> {
+    let cures = advice.iter().filter_map(Advice::cure);
+    cures.min_by_key(|cure| cure.order)
 }
 
 /// Context for assessing a cluster.

@@ -1,24 +1,31 @@
 //! Derives problems and their remedies from a cluster's state.
 
 mod certificates;
+mod cure;
 mod data_in_ram;
 mod disks;
 mod etcd_start;
 mod faults;
 mod finding;
 pub mod packages;
+mod recovery;
+pub(crate) mod revocations;
 mod services;
+mod silence;
 mod snapshots;
 mod space;
+pub(crate) mod updates;
 
-pub use finding::{Advice, ExpectedCluster, Urgency};
+pub use cure::{Cure, CureOrder};
+pub use finding::{Advice, ExpectedCluster, Urgency, choose_cure};
+pub(crate) use silence::cure_foreign_keys;
 pub use space::check_file_systems;
 pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
 use crate::diagnosis::Diagnosis;
 use crate::kept_files;
-use crate::node::{FirstBoot, NodeState, PROTOCOL_VERSION};
+use crate::node::{EtcdStart, FirstBoot, NodeState, PROTOCOL_VERSION};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::ByteSize;
 use std::collections::BTreeSet;
@@ -35,7 +42,7 @@ pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advic
     let survey = &diagnosis.survey;
     let mut all = certificates::check_expiry(survey, expected);
     all.extend(etcd_start::check(survey, expected));
-    all.extend(faults::advise_on_faults(diagnosis, expected.recipe));
+    all.extend(faults::advise_on_faults(diagnosis, expected));
     all.extend(space::check_disks(diagnosis, expected));
     all.extend(snapshots::check_snapshots(expected.nodes, expected.recipe));
     // Members that cannot be queried for this reason may be running, and a restart would also end the
@@ -44,39 +51,38 @@ pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advic
     // A member with an unknown certificate is reachable, and may have a quorum.
     if !survey.members.iter().any(is_locked_out)
         && !refuses_credentials(survey, expected)
-        && !etcd_start::is_any_waiting(expected)
+        && !etcd_start::is_any_waiting(survey, expected)
     {
         all.extend(faults::check_quorum(survey, expected));
     }
     check_alarms(diagnosis, expected, &mut all);
     for member in &survey.members {
+        let report = recovery::find_report(member, expected);
         match &member.answer {
             Ok(answer) => check_member(member, answer, expected, consent_flag(survey), &mut all),
             Err(_) if is_locked_out(member) || survey.strangers.contains(&member.name) => {}
-            Err(_) if etcd_start::is_explained(&member.name, expected) => {}
-            Err(reason) => all.push(Advice {
-                urgency: Urgency::Now,
-                finding: format!("{} does not respond: {reason}", member.name),
-                remedy: certificates::explain_refusal(reason, expected)
-                    .unwrap_or_else(|| advise_on_silence(survey, member, expected)),
-            }),
+            Err(_) if report.is_some() => {}
+            Err(reason) => all.push(silence::advise_on_member(survey, member, reason, expected)),
         }
-        all.extend(certificates::check_clock(member, expected));
+        if !report.is_some_and(EtcdStart::rules_out_certificates) {
+            all.extend(certificates::check_clock(member, expected));
+        }
     }
     check_versions(survey, expected, &mut all);
     for (name, answer) in expected.nodes {
+        let member = survey.find_by_name(name);
         match answer {
-            Ok(state) => check_node(name, state, expected.recipe, &mut all),
+            Ok(state) => {
+                let report = member.and_then(|member| recovery::find_report(member, expected));
+                all.extend(services::check(name, state, report, expected.recipe));
+                check_node(name, state, expected.recipe, &mut all);
+            }
             // Unresponsive members were reported above.
-            Err(_) if survey.members.iter().any(|member| member.name == *name) => {}
-            Err(reason) => all.push(Advice {
-                urgency: Urgency::Now,
-                finding: format!("{name} does not respond: {reason}"),
-                remedy: "check its console, and that it can be reached over ssh".to_owned(),
-            }),
+            Err(_) if member.is_some() => {}
+            Err(failure) => all.push(silence::advise_on_node(name, failure)),
         }
     }
-    all.sort_by_key(|advice| advice.urgency);
+    all.sort_by_key(|advice| !advice.is_urgent());
     all
 }
 
@@ -90,23 +96,8 @@ fn refuses_credentials(survey: &Survey, expected: ExpectedCluster<'_>) -> bool {
         && reasons.any(|reason| certificates::explain_refusal(reason, expected).is_some())
 }
 
-fn advise_on_silence(
-    survey: &Survey,
-    member: &SurveyedMember,
-    expected: ExpectedCluster<'_>,
-) -> String {
-    let (name, recipe) = (&member.name, expected.recipe);
-    if survey.lacks(member) {
-        format!("it is not a member yet: start it, and run `imgbuild member {recipe} add {name}`")
-    } else if expected.nodes.get(name).is_some_and(Result::is_ok) {
-        format!("check its log: `imgbuild logs {recipe} {name} etcd`")
-    } else {
-        "check its power, its network and its console".to_owned()
-    }
-}
-
 /// Returns the flag that a command needs to stop a member when the cluster has none to spare.
-fn consent_flag(survey: &Survey) -> &'static str {
+pub(crate) fn consent_flag(survey: &Survey) -> &'static str {
     match survey.failure_tolerance() {
         Some(0) => " --yes",
         _ => "",
@@ -119,10 +110,11 @@ fn check_alarms(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>, all: &mut 
     for alarm in &survey.alarms {
         let name = survey.name_of(alarm.member);
         let recipe = expected.recipe;
-        let (finding, remedy) = match alarm.kind {
+        let (finding, remedy, cure) = match alarm.kind {
             AlarmKind::NoSpace if diagnosis.is_full_of_live_data => (
                 format!("the database of {name} has reached its quota with live data: writes fail"),
                 space::describe_quota_remedy(&name, expected, yes),
+                space::cure_quota(&name, expected),
             ),
             AlarmKind::NoSpace => (
                 format!("the database of {name} has reached its quota: writes fail"),
@@ -130,19 +122,28 @@ fn check_alarms(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>, all: &mut 
                     "wait five minutes: the members discard the history of keys, unless \
                      etcd.auto_compaction is off. Or run `imgbuild defrag {recipe} --compact{yes}`"
                 ),
+                // Only nodes that report a quota are known to do that.
+                match space::find_quota(&name, expected) {
+                    Some(_) => {
+                        CureOrder::Quota.act("wait five minutes, while the members free space")
+                    }
+                    None => CureOrder::Quota.run(format!("defrag NAME --compact{yes}")),
+                },
             ),
             AlarmKind::Corrupt if alarm.member == MemberId::UNKNOWN => (
                 "the members' data is inconsistent, and etcd cannot determine which copy is wrong"
                     .to_owned(),
                 faults::describe_choice(recipe),
+                faults::choose_copy(),
             ),
             AlarmKind::Corrupt => (
                 format!("the data of {name} is inconsistent with the other members"),
-                format!("give it an empty disk, then `imgbuild member {recipe} replace {name}`"),
+                faults::describe_replacement(&name, recipe),
+                faults::replace_member(&name),
             ),
         };
         all.push(Advice {
-            urgency: Urgency::Now,
+            urgency: Urgency::Now(cure),
             finding,
             remedy,
         });
@@ -240,7 +241,6 @@ fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>
     all.extend(data_in_ram::check(name, state, recipe));
     let data_disks = state.data_disks.iter();
     all.extend(data_disks.filter_map(|disk| disks::check_state(name, disk, recipe)));
-    all.extend(services::check(name, state, recipe));
     let mut add = |finding, remedy| {
         all.push(Advice {
             urgency: Urgency::Soon,
@@ -387,15 +387,15 @@ mod tests {
             node("safe", 1_800_000_000),
         ];
         let all = advice(&Diagnosis::default(), expected(&nodes.into()));
-        let found: Vec<_> = all.iter().map(|one| (one.urgency, &*one.finding)).collect();
+        let found: Vec<_> = all
+            .iter()
+            .map(|one| (one.is_urgent(), &*one.finding))
+            .collect();
         assert_eq!(
             found,
             [
-                (
-                    Urgency::Now,
-                    "the certificates expired on 2026-09-10 (late)"
-                ),
-                (Urgency::Soon, "the certificate of near expires in 11 days")
+                (true, "the certificates expired on 2026-09-10 (late)"),
+                (false, "the certificate of near expires in 11 days")
             ]
         );
     }
@@ -452,7 +452,7 @@ mod tests {
         ];
         let all = advice(&Diagnosis::default(), expected(&nodes.into()));
         assert_eq!(all.len(), 1, "{all:?}");
-        assert_eq!(all[0].urgency, Urgency::Now);
+        assert!(all[0].is_urgent());
         assert_eq!(all[0].finding, "ns1 does not respond: Connection refused");
     }
 }

@@ -1,21 +1,28 @@
 //! A node's problems, its stopped services, and the warnings of its services.
 
+use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, Urgency};
-use crate::node::{NodeProblem, NodeState, ProblemKind};
+use super::silence::await_etcd;
+use crate::node::{EtcdStart, NodeProblem, NodeState, ProblemKind};
 
-const ETCD_UNIT: &str = "etcd.service";
 /// It is judged by the age of the snapshots: any member's will do, and a failed run is repeated.
 const SNAPSHOT_UNIT: &str = "etcd-snapshot.service";
 
-pub(super) fn check(name: &str, state: &NodeState, recipe: &str) -> Vec<Advice> {
+/// With a `report` of why etcd does not start, leaves out the problems that follow from that.
+pub(super) fn check(
+    name: &str,
+    state: &NodeState,
+    report: Option<&EtcdStart>,
+    recipe: &str,
+) -> Vec<Advice> {
     let is_explained = |problem: &NodeProblem| {
-        problem.kind.is_unit() && problem.subject == ETCD_UNIT && state.etcd_start.is_explained()
+        report.is_some() && (problem.is_of_etcd_unit() || problem.passes_once_etcd_runs())
     };
     let problems = state.problems.iter();
     let problems = problems.filter(|problem| !is_explained(problem));
     let mut all = Vec::from_iter(problems.map(|problem| advise_on_problem(name, problem, recipe)));
     all.extend(state.stopped.iter().map(|unit| Advice {
-        urgency: Urgency::Now,
+        urgency: Urgency::Now(CureOrder::Service.run(format!("reboot NAME {name}"))),
         finding: format!("{unit} is enabled, but has stopped on {name}"),
         remedy: format!(
             "check its log: `imgbuild logs {recipe} {name} {unit}`. Then start it on the node, or \
@@ -48,12 +55,27 @@ fn advise_on_problem(name: &str, problem: &NodeProblem, recipe: &str) -> Advice 
         // The list of checks that were not made has the urgent finding.
         ProblemKind::Unfinished | ProblemKind::Unchecked => Urgency::Soon,
         kind if kind.is_unit() && problem.subject == SNAPSHOT_UNIT => Urgency::Soon,
-        _ => Urgency::Now,
+        _ => Urgency::Now(cure_problem(name, problem)),
     };
     Advice {
         urgency,
         finding,
         remedy,
+    }
+}
+
+fn cure_problem(name: &str, problem: &NodeProblem) -> Cure {
+    if problem.is_of_etcd_unit() {
+        CureOrder::Startup.read_log(name, "etcd")
+    } else if problem.kind.is_unit() {
+        CureOrder::Service.read_log(name, &problem.subject)
+    } else if problem.is_still_booting() {
+        // A service that never starts may need a deploy.
+        CureOrder::Service.act(format!("wait for {name} to start, or read its log"))
+    } else if problem.passes_once_etcd_runs() {
+        await_etcd(name)
+    } else {
+        CureOrder::Service.read_log(name, "")
     }
 }
 
@@ -63,21 +85,25 @@ mod tests {
 
     #[test]
     fn every_problem_of_health_is_urgent_except_a_failed_snapshot() {
-        for (line, urgency) in [
-            ("failed app.service", Urgency::Now),
-            ("restarting etcd.service", Urgency::Now),
-            ("users not applied", Urgency::Now),
-            ("system no address", Urgency::Now),
-            ("check false", Urgency::Now),
-            ("failed etcd-snapshot.service", Urgency::Soon),
-            ("restarting etcd-snapshot.service", Urgency::Soon),
-            ("unfinished after_restart has not run yet", Urgency::Soon),
+        for (line, is_urgent) in [
+            ("failed app.service", true),
+            ("restarting etcd.service", true),
+            ("users not applied", true),
+            ("system no address", true),
+            ("check false", true),
+            ("failed etcd-snapshot.service", false),
+            ("restarting etcd-snapshot.service", false),
+            ("unfinished after_restart has not run yet", false),
         ] {
             let state = NodeState {
                 problems: NodeProblem::parse_list(line),
                 ..NodeState::default()
             };
-            assert_eq!(check("a", &state, "home")[0].urgency, urgency, "{line}");
+            assert_eq!(
+                check("a", &state, None, "home")[0].is_urgent(),
+                is_urgent,
+                "{line}"
+            );
         }
     }
 }

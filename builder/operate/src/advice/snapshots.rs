@@ -1,6 +1,7 @@
 //! The members' automatic snapshots. One member's snapshot has all the data, so the cluster is safe
 //! while any member makes them.
 
+use super::cure::CureOrder;
 use super::finding::{Advice, Urgency};
 use crate::node::{LastSnapshot, NodeReplies, NodeSnapshots};
 
@@ -37,7 +38,8 @@ fn check_ages(
         (Urgency::Soon, format!("the {kind} of {names} is overdue"))
     } else {
         let finding = format!("no member has made a new {kind} for two periods");
-        (Urgency::Now, finding)
+        let cure = CureOrder::Service.read_log(first, "etcd-snapshot");
+        (Urgency::Now(cure), finding)
     };
     Some(Advice {
         urgency,
@@ -94,6 +96,12 @@ mod tests {
     fn restarted_or_new_member_does_not_hide_that_all_snapshots_are_old() {
         let expected = "no member has made a new snapshot for two periods".to_owned();
         let found = findings(&[(Some(49), 49), (Some(60), 0), (None, 0)]);
-        assert_eq!(found, [(Urgency::Now, expected)]);
+        assert_eq!(
+            found,
+            [(
+                Urgency::Now(CureOrder::Service.read_log("a", "etcd-snapshot")),
+                expected
+            )]
+        );
     }
 }

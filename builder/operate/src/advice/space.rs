@@ -1,6 +1,7 @@
 //! Disk space and etcd's quota. `overlays/base/usr/lib/imgbuild/disk` has the same rules for a node's
 //! screen.
 
+use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::diagnosis::Diagnosis;
 use crate::node::{EtcdDisk, KernelShortage, NodeState, Quota, QuotaLimit, RamDisk};
@@ -89,9 +90,13 @@ fn least_free(size: u64) -> u64 {
     (size / 20).min(16 * MIB)
 }
 
+fn delete_files(name: &str, dir: &str) -> Urgency {
+    Urgency::Now(CureOrder::Space.act(format!("delete unneeded files in {dir} on {name}")))
+}
+
 fn check_ram_disk(name: &str, disk: &RamDisk) -> Option<Advice> {
     let (urgency, state) = if disk.free < least_free(disk.size) {
-        (Urgency::Now, "is full".to_owned())
+        (delete_files(name, &disk.path), "is full".to_owned())
     } else if disk.free < disk.size / 10 {
         let free = ByteSize::bytes(disk.free);
         (Urgency::Soon, format!("has only {free} free"))
@@ -161,7 +166,7 @@ fn check_full(name: &str, disk: &EtcdDisk, is_down: bool) -> Option<Advice> {
         least_free(disk.size)
     };
     (disk.free < least).then(|| Advice {
-        urgency: Urgency::Now,
+        urgency: delete_files(name, &disk.dir),
         finding: format!("{} on {name} is full", disk.dir),
         remedy:
             "delete unneeded files, but none of etcd's; or enlarge the disk, and reboot. Services \
@@ -208,7 +213,7 @@ fn check_inodes(name: &str, state: &NodeState) -> Option<Advice> {
     let (total, free) = state.space.inodes;
     (free < total / 10).then(|| Advice {
         urgency: if free == 0 {
-            Urgency::Now
+            delete_files(name, "/var")
         } else {
             Urgency::Soon
         },
@@ -246,6 +251,17 @@ pub(super) fn find_quota(name: &str, expected: ExpectedCluster<'_>) -> Option<Qu
     expected.nodes.get(name)?.as_ref().ok()?.space.quota
 }
 
+/// For a database that is full of live data.
+pub(super) fn cure_quota(name: &str, expected: ExpectedCluster<'_>) -> Cure {
+    CureOrder::Quota.act(
+        match find_quota(name, expected).map(|quota| quota.limited_by) {
+            Some(QuotaLimit::Disk) => format!("enlarge the disk of {name}, and reboot it"),
+            Some(QuotaLimit::Memory) => format!("restart {name} with more memory"),
+            _ => "raise etcd.quota in the recipe, and deploy".to_owned(),
+        },
+    )
+}
+
 /// Returns the two ways to make space in a member's database. `yes` is the flag for consent, if needed.
 pub(super) fn describe_quota_remedy(
     name: &str,
@@ -255,8 +271,7 @@ pub(super) fn describe_quota_remedy(
     let recipe = expected.recipe;
     let deploy = format!("raise etcd.quota and `imgbuild deploy {recipe}{yes}`");
     let raise = match find_quota(name, expected).map(|quota| quota.limited_by) {
-        Some(QuotaLimit::Disk) => format!("enlarge the disk of {name}, and reboot it"),
-        Some(QuotaLimit::Memory) => format!("restart {name} with more memory"),
+        Some(QuotaLimit::Disk | QuotaLimit::Memory) => cure_quota(name, expected).step,
         Some(QuotaLimit::Recipe | QuotaLimit::Default) => deploy,
         None => format!("enlarge the disk and reboot, or if it has space, {deploy}"),
     };

@@ -166,6 +166,11 @@ fn describe_connection_error(error: &reqwest::Error) -> String {
     signs.into_iter().find_map(reword).unwrap_or(reason)
 }
 
+/// Whether the machine has answered that nothing listens at the port.
+pub fn is_connection_refused(reason: &str) -> bool {
+    reason.to_lowercase().contains("connection refused")
+}
+
 /// Whether rustls reports a server certificate that the cluster's CA has not signed.
 pub(crate) fn is_untrusted_certificate(reason: &str) -> bool {
     reason.contains("invalid peer certificate")

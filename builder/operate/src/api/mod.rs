@@ -20,7 +20,7 @@ pub use answers::{Alarm, AlarmKind, EndpointStatus, KeyAccess, Member, MemberId}
 pub use client::{ConnectionInfo, EtcdClient, SnapshotChunks};
 pub use credentials::Credentials;
 pub use endpoint::{Endpoint, EndpointError};
-pub use error::{ApiError, CredentialsError};
+pub use error::{ApiError, CredentialsError, is_connection_refused};
 pub(crate) use error::{
     EXPIRED_HINT, WRONG_CLUSTER_HINT, expiry_date, is_not_yet_valid, is_refused_certificate,
     is_untrusted_certificate,

@@ -1,6 +1,6 @@
 //! Credentials only move forward: finds the access that a change of a node takes away or brings back.
 
-use crate::node::{Generation, LayerEntries, NodeState};
+use crate::node::{LayerEntries, NodeState};
 use imgbuild_cluster::credentials::{Credential, CredentialId, is_login_file};
 use imgbuild_cluster::live::PathRule;
 use imgbuild_cluster::secrets;
@@ -17,7 +17,7 @@ pub(super) struct CredentialChange {
     /// Each `[[secret]]` whose value would come from a different secret of the cluster, although its
     /// generation is the same, with the fingerprint of its present source.
     pub(super) rederived: BTreeSet<(String, String)>,
-    /// See [`Generation::revoked`].
+    /// See [`crate::node::Generation::revoked`].
     pub(super) revoked: BTreeSet<CredentialId>,
 }
 
@@ -87,23 +87,14 @@ impl CredentialChange {
         self.revoked.extend(other.revoked);
     }
 
-    /// Adds the node's memory of earlier revocations, and looks for them in the `new` layer. A
-    /// generation on trial has not revoked anything yet.
+    /// Adds the node's memory of earlier revocations, and looks for them in the `new` layer.
     pub(super) fn add_history(
         &mut self,
         state: &NodeState,
         new: &LayerEntries,
         secret: &ClusterSecret,
     ) {
-        let numbers = state
-            .rollback_target()
-            .into_iter()
-            .chain([state.next_to_boot()]);
-        let generations = numbers.filter_map(|number| state.generations.get(&number));
-        let is_confirmed = |generation: &&Generation| generation.state.is_confirmed();
-        let ids = generations
-            .filter(is_confirmed)
-            .flat_map(|generation| &generation.revoked);
+        let ids = state.list_revoked();
         let remembered: BTreeSet<_> = ids.map(|id| id.bring_forward(secret)).collect();
         let returning =
             list_credentials(new).filter(|credential| remembered.contains(&credential.id));

@@ -12,6 +12,7 @@ use crate::addresses::MemberAddress;
 use crate::api::{AlarmKind, ApiError, EtcdClient};
 use crate::node::{NodeReplies, query_each};
 use crate::survey::{Survey, SurveyedMember};
+use crate::updates::{self, UpdateStatus};
 use imgbuild_base::Events;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -43,6 +44,8 @@ pub struct Diagnosis {
     pub is_full_of_live_data: bool,
     /// `None` if the database is too small for it to matter, or the request failed.
     pub key_count: Option<u64>,
+    /// Empty until [`Self::read_updates`].
+    pub updates: UpdateStatus,
     /// Apart from the comparison of the data: see [`Self::list_unchecked`].
     unchecked: Vec<Unchecked>,
 }
@@ -89,6 +92,27 @@ impl From<Survey> for Diagnosis {
 impl Diagnosis {
     pub fn compare_data(&mut self, client: &EtcdClient, size: ComparedSize) {
         self.data = data::compare(client, &self.survey, is_available(&self.survey), size);
+    }
+
+    /// Reads what the nodes have reported about their automatic updates.
+    pub fn read_updates(&mut self, client: &EtcdClient) {
+        let mut serving = self
+            .survey
+            .members
+            .iter()
+            .filter(|member| member.is_serving());
+        let endpoint = serving.find_map(|member| member.endpoint.as_ref());
+        let Some(at) = endpoint.filter(|_| is_available(&self.survey)) else {
+            return;
+        };
+        match retry(|| updates::read_status(client, at)) {
+            Ok(updates) => self.updates = updates,
+            Err(error) => {
+                let remedy = "run `imgbuild updates NAME`";
+                let failure = Unchecked::new(CheckSubject::Updates, error.reason(), remedy);
+                self.unchecked.push(failure);
+            }
+        }
     }
 
     /// Finds out from the nodes' reports whether live data fills a database. Only defragmenting shows

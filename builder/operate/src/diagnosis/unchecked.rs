@@ -16,6 +16,8 @@ pub enum CheckSubject {
     EtcdSpace,
     /// The replacements of keys and certificates that the lock records.
     Lock,
+    /// Whether the nodes install the published release.
+    Updates,
 }
 
 /// A check that was not made.
@@ -41,6 +43,7 @@ impl CheckSubject {
             Self::System => "system",
             Self::EtcdSpace => "etcd-space",
             Self::Lock => "lock",
+            Self::Updates => "updates",
         }
     }
 }
@@ -91,6 +94,7 @@ impl fmt::Display for Unchecked {
             CheckSubject::System => write!(f, "the system of {nodes} was not checked"),
             CheckSubject::EtcdSpace => write!(f, "etcd's space on {nodes} was not checked"),
             CheckSubject::Lock => write!(f, "unfinished replacements of keys were not looked for"),
+            CheckSubject::Updates => write!(f, "the automatic updates were not checked"),
         }?;
         write!(f, ": {}", self.reason)
     }

@@ -1,13 +1,29 @@
 //! The known reasons why a node's etcd has not started, as `agent.d/etcd-start` reports them.
 
+use super::problem::NodeProblem;
 use std::collections::BTreeSet;
+
+/// The message of `overlays/etcd/founding` in 0.6.0.
+const REJECTION: &str =
+    "the cluster already exists without this node: run 'imgbuild member NAME add'";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EtcdStart {
     /// The members that hold up this one, which has no data.
     pub awaited: AwaitedMembers,
-    /// Whether its log lacks entries that the others know it has acknowledged.
-    pub is_rolled_back: bool,
+    /// Never set while it waits.
+    pub failure: Option<StartFailure>,
+}
+
+/// A reason for which etcd fails at every start, until it gets the data again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartFailure {
+    /// It has no data, and a working majority does not expect it.
+    NewDisk,
+    /// Its log lacks entries that the others know it has acknowledged.
+    RolledBack,
+    DamagedDatabase,
+    DamagedLog,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,8 +44,20 @@ impl EtcdStart {
             ["etcd-awaits", name, _] => {
                 self.awaited.silent.insert(name.to_owned());
             }
-            ["etcd-rolled-back"] => self.is_rolled_back = true,
+            ["etcd-rolled-back"] => self.failure = Some(StartFailure::RolledBack),
+            ["etcd-new-disk"] => self.failure = Some(StartFailure::NewDisk),
+            ["etcd-damaged-database"] => self.failure = Some(StartFailure::DamagedDatabase),
+            ["etcd-damaged-log"] => self.failure = Some(StartFailure::DamagedLog),
             _ => {}
+        }
+    }
+
+    /// Agents before protocol 11 do not report a new disk, but pass on the message of `founding`.
+    pub(super) fn read_problems(&mut self, problems: &[NodeProblem]) {
+        let of_etcd = problems.iter().filter(|problem| problem.is_of_etcd_unit());
+        let mut lines = of_etcd.flat_map(|problem| &problem.output);
+        if !self.is_explained() && lines.any(|line| line.starts_with(REJECTION)) {
+            self.failure = Some(StartFailure::NewDisk);
         }
     }
 
@@ -39,6 +67,11 @@ impl EtcdStart {
 
     /// Whether it is known why etcd does not respond.
     pub fn is_explained(&self) -> bool {
-        self.is_waiting() || self.is_rolled_back
+        self.is_waiting() || self.failure.is_some()
+    }
+
+    /// Whether the reason is one that refused certificates cannot cause.
+    pub(crate) fn rules_out_certificates(&self) -> bool {
+        self.failure.is_some() || !self.awaited.with_data.is_empty()
     }
 }

@@ -1,6 +1,7 @@
 //! The states of a node's generations, and the choices that follow from them.
 
 use super::generation::{BootSelector, Generation, GenerationState};
+use super::problem::NodeProblem;
 use super::state::NodeState;
 use imgbuild_formats::boot_partition::{
     BASE_LAYER, BootAttempts, CERTIFICATES_EXTENSION, FileRole, NODE_LAYER_PREFIX, next_generation,
@@ -15,6 +16,32 @@ impl NodeState {
             .filter_map(|(number, generation)| Some((*number, generation.tries?)));
         let selected = || next_generation(attempts);
         self.reported_next.or_else(selected).unwrap_or(self.running)
+    }
+
+    /// Returns the short digests of the running shared layers, lowest first. Those of generation 0
+    /// come from the files' names, because hashing would read the whole card.
+    pub fn identify_shared_layers(&self) -> Vec<String> {
+        if self.running != 0 {
+            let running = self.generations.get(&self.running);
+            let digests = running.into_iter().flat_map(Generation::shared_layers);
+            return digests.map(|digest| digest.short()).collect();
+        }
+        let names = self.flashed_layers.iter();
+        names
+            .filter(|name| !name.starts_with(NODE_LAYER_PREFIX))
+            .filter_map(|name| {
+                Some(
+                    name.strip_suffix(".squashfs")?
+                        .rsplit_once('-')?
+                        .1
+                        .to_owned(),
+                )
+            })
+            .collect()
+    }
+
+    pub(crate) fn is_etcd_failing(&self) -> bool {
+        self.problems.iter().any(NodeProblem::is_of_etcd_unit)
     }
 
     /// Whether the running generation was never confirmed, and rolls back unless it is.

@@ -2,7 +2,7 @@
 
 use super::{NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode, SshKeys};
 use crate::addresses::ClusterAddresses;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::resume_unwind;
 
 /// With this many bytes free on its boot partition, a node is not asked for its files. It hashes them
@@ -57,6 +57,7 @@ pub fn query_health(
         let node = RemoteNode::find(name, addresses, keys)?;
         let mut state = node.health()?;
         state.problems = node.problems_or_failure();
+        state.etcd_start.read_problems(&state.problems);
         let mut failures = Vec::new();
         match node.search_ram(disposable) {
             Ok(found) => (state.data_in_ram, state.update_held_by) = found,
@@ -69,13 +70,43 @@ pub fn query_health(
             }
         }
         for (action, error) in failures {
-            let why = format!("cannot {action}: {}", error.reason());
-            let problem = NodeProblem::new(ProblemKind::Unchecked, why);
-            state.problems.push(problem);
+            state.problems.push(describe_failure(action, &error));
         }
         Ok(state)
     };
     let names: Vec<String> = addresses.node_names().map(str::to_owned).collect();
     let answers = query_each(&names, |name| health(name).map_err(QueryFailure::from));
-    names.into_iter().zip(answers).collect()
+    let mut replies = names.into_iter().zip(answers).collect();
+    add_credentials(&mut replies, addresses, keys);
+    replies
+}
+
+fn describe_failure(action: &str, error: &NodeError) -> NodeProblem {
+    let why = format!("cannot {action}: {}", error.reason());
+    NodeProblem::new(ProblemKind::Unchecked, why)
+}
+
+/// Asks the nodes for their credentials, unless they all remember the same revocations.
+fn add_credentials(replies: &mut NodeReplies, addresses: &ClusterAddresses, keys: &SshKeys) {
+    let mut states: Vec<_> = replies
+        .iter_mut()
+        .filter_map(|(name, reply)| Some((name, reply.as_mut().ok()?)))
+        .collect();
+    let memories = states
+        .iter()
+        .map(|(_, state)| BTreeSet::from_iter(state.list_revoked()));
+    if BTreeSet::from_iter(memories).len() < 2 {
+        return;
+    }
+    let answers = query_each(&states, |(name, state)| {
+        RemoteNode::find(name, addresses, keys)?.list_credentials(state)
+    });
+    for ((_, state), answer) in states.iter_mut().zip(answers) {
+        match answer {
+            Ok(credentials) => state.credentials = credentials,
+            Err(error) => state
+                .problems
+                .push(describe_failure("list its credentials", &error)),
+        }
+    }
 }

@@ -88,6 +88,21 @@ impl NodeProblem {
         problems
     }
 
+    pub(crate) fn is_of_etcd_unit(&self) -> bool {
+        self.kind.is_unit() && self.subject == "etcd.service"
+    }
+
+    pub(crate) fn is_still_booting(&self) -> bool {
+        self.kind == ProblemKind::System && self.subject == "systemd has not finished starting"
+    }
+
+    /// Whether every member has this problem until its etcd works.
+    pub(crate) fn passes_once_etcd_runs(&self) -> bool {
+        self.is_still_booting()
+            || self.kind == ProblemKind::Users
+            || self.kind == ProblemKind::System && self.subject == "its etcd is not healthy"
+    }
+
     /// Whether this is one of `known`, apart from details that vary between two queries.
     pub(crate) fn is_among(&self, known: &[Self]) -> bool {
         known.iter().any(|other| match self.kind {

@@ -9,7 +9,7 @@ use super::protection::Protection;
 use super::snapshots::NodeSnapshots;
 use super::space::NodeSpace;
 use imgbuild_base::{Arch, Digest, Epoch};
-use imgbuild_cluster::credentials::CredentialId;
+use imgbuild_cluster::credentials::{Credential, CredentialId};
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
 use imgbuild_formats::boot_partition::{
     Choice, DEPLOY_LINE, FileRole, RELEASE_LINE, REVOKED_LINE, ROLLBACK_LINE,
@@ -61,6 +61,10 @@ pub struct NodeState {
     pub data_in_ram: Vec<DataInRam>,
     /// The paths in RAM that an automatic update waits for. Only [`super::query_health`] asks for them.
     pub update_held_by: Vec<String>,
+    /// Only [`super::query_health`] asks for them, and only if a node may have missed a revocation.
+    pub credentials: Vec<Credential>,
+    /// The file names of generation 0's layers, in order. Older agents do not report them.
+    pub(crate) flashed_layers: Vec<String>,
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,
@@ -272,7 +276,8 @@ impl NodeState {
                 ["warning", unit, ref text @ ..] => {
                     state.warnings.push((unit.to_owned(), text.join(" ")));
                 }
-                ["etcd-awaits" | "etcd-rolled-back", ..] => state.etcd_start.parse_line(&words),
+                [word, ..] if word.starts_with("etcd-") => state.etcd_start.parse_line(&words),
+                ["flashed-layer", name] => state.flashed_layers.push(name.to_owned()),
                 ["kept", ref path @ ..] => {
                     state.kept.insert(path.join(" "));
                 }

@@ -10,6 +10,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("agent etcd-setup", "only reads"),
     ("agent forbid-fallback", "starts no program"),
     ("agent list-snapshots", "only reads"),
+    ("agent live-rules", "only reads"),
     ("agent logs", "only reads"),
     ("agent send-database", "only reads"),
     ("agent send-snapshot", "only reads"),

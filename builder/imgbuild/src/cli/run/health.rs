@@ -6,7 +6,7 @@ use crate::interrupt;
 use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{AgentQuery, BootPhase, Lab, NodeStatus};
-use imgbuild_operate::advice::{Urgency, check_file_systems};
+use imgbuild_operate::advice::{Advice, check_file_systems};
 use imgbuild_operate::api::{Credentials, EtcdClient};
 use imgbuild_operate::cluster_access::ClusterAccess;
 use imgbuild_operate::data_loss;
@@ -203,7 +203,7 @@ impl<'a> HealthMonitor<'a> {
             match state {
                 Ok(state) => {
                     let advice = check_file_systems(name, &state, false).into_iter();
-                    let urgent = advice.filter(|it| it.urgency == Urgency::Now);
+                    let urgent = advice.filter(Advice::is_urgent);
                     found.extend(urgent.map(|it| (name, it.finding)));
                 }
                 Err(why) => found.push((name, format!("cannot query its health: {why}"))),

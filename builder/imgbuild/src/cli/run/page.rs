@@ -6,7 +6,7 @@
 
 use super::control::{self, PendingCommand};
 use super::{actions, states};
-use crate::cli::status;
+use crate::cli::status_message::{BuiltLayers, status_message};
 use crate::messages::run;
 use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::epoch;
@@ -200,11 +200,11 @@ fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboa
                     is_moving: false,
                 };
                 let advice = advice(&diagnosis, expected);
-                let seen = status::status_message(
+                let seen = status_message(
                     &diagnosis.survey,
                     &[],
                     expected.nodes,
-                    &status::BuiltLayers::new(),
+                    &BuiltLayers::new(),
                     advice,
                 );
                 let seen = serde_json::to_value(seen).unwrap_or_default();
