@@ -86,7 +86,7 @@ pub(crate) fn user_password(
 }
 
 /// Renders the desired users and roles in the script's input format.
-fn desired_state(
+pub(crate) fn desired_state(
     rights: &EtcdAccess,
     password: impl Fn(&EtcdUser) -> Result<Option<PrivateText>, ComposeNodeError>,
 ) -> Result<String, ComposeNodeError> {

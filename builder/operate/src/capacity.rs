@@ -20,22 +20,19 @@ impl LeaderDatabase {
         let leader = survey.find_by_id(survey.leader?)?;
         let status = &leader.answer.as_ref().ok()?.status;
         // etcd 3.5 does not report its quota.
-        let ask_node = || {
-            cluster
-                .find_node(&leader.name)
-                .ok()?
-                .health()
-                .ok()?
-                .space
-                .quota
-        };
         Some(Self {
             size: status.size,
             quota: match status.quota {
-                0 => ask_node().map(|quota| quota.bytes),
+                0 => read_quota(cluster, &leader.name),
                 quota => Some(quota),
             },
         })
+    }
+
+    /// Describes the database of the only member with data, which will be the leader.
+    pub(crate) fn of_survivor(cluster: &ClusterAccess, name: &str, size: u64) -> Self {
+        let quota = read_quota(cluster, name);
+        Self { size, quota }
     }
 
     /// Fails unless the node's quota and disk have space for the database.
@@ -81,4 +78,9 @@ impl LeaderDatabase {
         }
         Ok(())
     }
+}
+
+fn read_quota(cluster: &ClusterAccess, name: &str) -> Option<u64> {
+    let state = cluster.find_node(name).ok()?.health().ok()?;
+    Some(state.space.quota?.bytes)
 }

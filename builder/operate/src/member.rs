@@ -4,11 +4,13 @@ use crate::addresses::check_members;
 use crate::capacity::LeaderDatabase;
 use crate::cluster_access::ClusterAccess;
 use crate::diagnosis::{Checks, ClusterFault, diagnose};
+use crate::etcd_users::JoiningUsers;
 use crate::leadership::retry_for;
 use crate::membership::{JoiningNode, Membership};
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, NodeState, RemoteNode};
 use crate::patience::with_progress;
 use crate::survey::Survey;
+use crate::two_members::{self, PairRepair};
 use crate::{protection, running_etcd};
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
@@ -25,7 +27,7 @@ const LIMITS_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChange {
     Add,
-    /// The node has lost its data and rejoins as a new member.
+    /// The node has lost its data, and gets that of the others.
     Replace {
         /// Whether a healthy member's data may be discarded.
         may_serve: bool,
@@ -54,7 +56,8 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         client: &cluster.client,
         addresses: &cluster.addresses.members,
     };
-    let all = &request.project.recipe.nodes;
+    let recipe = &request.project.recipe;
+    let all = &recipe.nodes;
     if change == MemberChange::Remove {
         for node in nodes {
             membership.remove(node, true)?;
@@ -67,7 +70,7 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         nodes.retain(|node| !voters.contains(&node.name));
     }
     let survey = Survey::take(&cluster.client, &cluster.addresses.members);
-    running_etcd::check_peer_urls(&request.project.recipe, &survey)?;
+    running_etcd::check_peer_urls(recipe, &survey)?;
     check_data(request, &cluster, &nodes)?;
     // Check all nodes first, so that no member is removed for a replacement that cannot join.
     let newcomers = nodes
@@ -79,20 +82,39 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
             agent,
             founding,
         } = &newcomer;
-        let mut others = membership.current_members(all)?;
+        let survivor = two_members::find_survivor(recipe, &survey, node)
+            .filter(|_| change != MemberChange::Add);
+        let mut others = match survivor {
+            Some(survivor) => BTreeSet::from([survivor.name.clone()]),
+            None => membership.current_members(all)?,
+        };
         let is_member = others.remove(&node.name);
+        let users = JoiningUsers::find(recipe, &cluster, *node, |other| {
+            others.contains(&other.name)
+        })?;
         let system = build_system(request, &cluster, node, &JoinMode::Joins(others))?;
         let joining = JoiningNode {
             node: *node,
             reached: agent,
+            users: &users,
             system: &system,
             founding: &founding.own,
         };
         joining.check_files()?;
-        if let MemberChange::Replace { may_serve } = change
-            && is_member
-        {
-            membership.remove(node, may_serve)?;
+        let may_discard = change == MemberChange::Replace { may_serve: true };
+        if let Some(survivor) = survivor {
+            let repair = PairRepair {
+                request,
+                cluster: &cluster,
+                survivor,
+                newcomer: joining,
+                may_discard,
+            };
+            repair.run()?;
+            continue;
+        }
+        if change != MemberChange::Add && is_member {
+            membership.remove(node, may_discard)?;
         }
         membership.add(joining, &request.events)?;
     }
@@ -142,6 +164,7 @@ fn prepare_newcomer<'a>(
     // It joins with the recipe's settings.
     let version = running_etcd::find_locked_version(node.node, &request.lock);
     running_etcd::check_setup(&agent, node, version)?;
+    JoiningUsers::check_disk(&request.project.recipe, &agent, node)?;
     let founding = build_system(request, cluster, &node, &JoinMode::Founds)?;
     let state = await_limits(&agent)?;
     protection::check_kind(&founding, &state.protection)?;

@@ -2,11 +2,13 @@
 //!
 //! A member that has lost its data must not return under its old ID, because it would have
 //! forgotten its votes. It is removed, and its node joins as a new member, initially as a learner.
+//! Only the replacement of one of two members makes an exception.
 
 use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::clear_resolved_alarms;
 use crate::diagnosis::ClusterFault;
+use crate::etcd_users::JoiningUsers;
 use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
 use crate::node::{DataTag, NodeError, RemoteNode, node_layer_dir};
 use crate::survey::{MemberRole, Survey};
@@ -25,6 +27,10 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Interval between attempts to promote it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The way out for a cluster that has lost its quorum for good.
+pub(crate) const RESTORE_HINT: &str = "switch on the members that are down. If they are lost, start their nodes with \
+    new disks, and run `imgbuild restore NAME --from-survivor`: see docs/backup.md";
+
 /// Changes the members of a cluster.
 #[derive(Clone, Copy)]
 pub(crate) struct Membership<'a> {
@@ -33,10 +39,11 @@ pub(crate) struct Membership<'a> {
 }
 
 /// A node that is about to become a member.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct JoiningNode<'a> {
     pub(crate) node: MemberNode<'a>,
     pub(crate) reached: &'a RemoteNode<'a>,
+    pub(crate) users: &'a JoiningUsers,
     /// The system configured to join an existing cluster.
     pub(crate) system: &'a NodeSystem,
     /// The node layer that it runs now, which is configured to bootstrap a new cluster.
@@ -44,6 +51,28 @@ pub(crate) struct JoiningNode<'a> {
 }
 
 impl JoiningNode<'_> {
+    /// Stops etcd, and configures it to join.
+    pub(crate) fn prepare(&self, events: &Events) -> Result<(), NodeError> {
+        let running = self.reached.generations()?.running;
+        // Stop etcd first, as systemd keeps restarting it. Once it has started as the new member,
+        // the cluster relies on its data, which must no longer be moved aside.
+        self.reached.stop_etcd()?;
+        self.users.hand_over(self.reached)?;
+        apply_join_config(self, running, events)
+    }
+
+    /// Moves its existing data aside, and starts etcd.
+    pub(crate) fn start_without_data(&self) -> Result<(), NodeError> {
+        let dirs: Vec<&TreePath> = directories(self.node.etcd).collect();
+        self.reached.start_empty_etcd(DataTag::now(), &dirs)
+    }
+
+    /// Removes the temporary layer that carried the join configuration.
+    pub(crate) fn remove_join_layer(&self) -> Result<(), NodeError> {
+        let numbers = Vec::from_iter(self.reached.health()?.generations.into_keys());
+        self.reached.prune_generations(&numbers)
+    }
+
     /// Returns the files that the running system gets from the recipe's in order to join.
     fn list_join_files(&self) -> Vec<String> {
         let changed = self.system.own.iter().filter(|(path, entry)| {
@@ -129,7 +158,9 @@ impl Membership<'_> {
                 .partition(|voter| voter.id() == Some(member.id));
             if !may_serve && own.iter().any(|own| own.is_serving()) {
                 let text = format!("{name} is healthy: its data would be discarded");
-                return Err(Failure::Cluster.error(text).hint("to confirm, pass --yes"));
+                return Err(Failure::Cluster.error(text).hint(
+                    "if an interrupted run has replaced it, nothing is left to do. To replace it anyway, pass --yes",
+                ));
             }
             let serving = others.iter().filter(|other| other.is_serving()).count();
             if serving < Quorum::of(others.len()).majority() {
@@ -158,13 +189,16 @@ impl Membership<'_> {
 
     /// Adds a node and waits until it is a voting member. Its existing data is moved aside.
     pub(crate) fn add(&self, newcomer: JoiningNode<'_>, events: &Events) -> Result<(), AnyError> {
-        let JoiningNode { node, reached, .. } = newcomer;
+        let node = newcomer.node;
         let at = self.leader_endpoint()?;
         let urls: Vec<String> = peer_urls(node).collect();
         match find_member(&self.client.members(&at)?, &node) {
             Some(member) if !member.is_learner => {
                 let text = format!("{} is already a member of the cluster", node.name);
-                let hint = "`replace` removes it and adds it again as a new member";
+                let hint = format!(
+                    "if it has lost its data, run `imgbuild member NAME replace {}`",
+                    node.name
+                );
                 return Err(Failure::Cluster.error(text).hint(hint));
             }
             // An interrupted run added this learner, and it is catching up.
@@ -175,21 +209,13 @@ impl Membership<'_> {
             Some(learner) => retry_until_settled(|| self.client.remove_member(&at, learner.id))?,
             None => {}
         }
-        let state = reached.health()?;
-        // Stop etcd first, as systemd keeps restarting it. Once it has started as the new member,
-        // the cluster relies on its data, which must no longer be moved aside.
-        reached.stop_etcd()?;
-        apply_join_config(&newcomer, state.running, events)?;
+        newcomer.prepare(events)?;
         retry_until_settled(|| self.client.add_learner(&at, &urls))?;
-        let dirs: Vec<&TreePath> = directories(node.etcd).collect();
-        reached.start_empty_etcd(DataTag::now(), &dirs)?;
+        newcomer.start_without_data()?;
         let listed = self.client.members(&at)?;
         let learner = find_member(&listed, &node).ok_or_else(|| not_a_member_error(&node.name))?;
         self.promote_when_ready(&at, &node, learner.id, events)?;
-        // Remove the temporary layer that carried the join configuration.
-        let numbers: Vec<u32> = state.generations.keys().copied().collect();
-        reached.prune_generations(&numbers)?;
-        Ok(())
+        Ok(newcomer.remove_join_layer()?)
     }
 
     /// Promotes a learner as soon as it has caught up.
@@ -253,7 +279,7 @@ impl Membership<'_> {
     }
 }
 
-fn no_quorum_error(survey: &Survey) -> AnyError {
+pub(crate) fn no_quorum_error(survey: &Survey) -> AnyError {
     // The quorum may be intact, with a member that was not asked.
     let unknown = survey.voters().find(|it| it.endpoint.is_none());
     if let Some(member) = unknown.filter(|_| survey.leader.is_some()) {
@@ -266,10 +292,26 @@ fn no_quorum_error(survey: &Survey) -> AnyError {
         );
     }
     let text = "the cluster has no quorum, which is needed to change its members";
-    Failure::Cluster.error(text).hint(
-        "restart the members that are down. If they are lost, start their nodes with new disks, and run \
-         `imgbuild restore NAME --from-survivor`: see docs/backup.md",
-    )
+    let voters = Vec::from_iter(survey.voters());
+    let hint = match voters[..] {
+        [first, second] if first.answer.is_ok() && second.answer.is_ok() => {
+            "both members run, and have their data: repair the network between them".to_owned()
+        }
+        [first, second] => {
+            let name = Untrusted(if first.answer.is_ok() {
+                &second.name
+            } else {
+                &first.name
+            });
+            format!(
+                "switch on {name}. If its disk is lost, start it with a new one, and run `imgbuild member NAME \
+                 replace {name}`. To go on without it, delete its [[node]], and run `imgbuild restore NAME \
+                 --from-survivor`"
+            )
+        }
+        _ => RESTORE_HINT.to_owned(),
+    };
+    Failure::Cluster.error(text).hint(hint)
 }
 
 fn not_a_member_error(node: &NodeName) -> AnyError {

@@ -13,6 +13,7 @@ mod founding;
 mod growth;
 mod last_disk;
 mod leak;
+mod members;
 mod moving;
 mod new_secret;
 mod old_locks;

@@ -111,6 +111,18 @@ impl Composer<'_> {
         self.add_etcdctl(layer, &node, &files)
     }
 
+    /// Returns the content of [`crate::ETCD_USERS`], which may have passwords, or `None` if the recipe has no users.
+    ///
+    /// # Errors
+    /// Fails if a password is missing, or etcdctl cannot read it.
+    pub fn list_etcd_users(&self) -> Result<Option<String>, ComposeNodeError> {
+        let password = |user: &_| rights::user_password(self.recipe, user, &self.secrets);
+        let access = self.recipe.rights.as_ref();
+        access
+            .map(|access| rights::desired_state(access, password))
+            .transpose()
+    }
+
     /// Adds the member's certificates, and the key for its tokens.
     fn add_keys(
         &self,

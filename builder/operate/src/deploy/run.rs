@@ -242,6 +242,12 @@ fn plan_and_apply(
         while deploy.apply_plans(&planned, &mut progress)? == RolloutOutcome::Postponed {
             (planned, _) = plan()?;
         }
+        // Not earlier: a node that fails its trial must not return to the users of its disk.
+        for plan in &planned {
+            if plan.installs_build() && plan.state.has_stored_users {
+                plan.node.forget_users()?;
+            }
+        }
         for done in &progress.done {
             if let Some(known) = nodes.iter_mut().find(|known| known.node == done.node) {
                 known.generation = done.generation;

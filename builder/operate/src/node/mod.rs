@@ -30,6 +30,7 @@ mod space;
 mod state;
 mod switch;
 mod transport;
+mod users;
 
 pub(crate) use boot_space::SizedFile;
 pub use data_in_ram::DataInRam;
@@ -54,6 +55,7 @@ pub use protocol::{AgentErrorKind, PROTOCOL_VERSION};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
 pub use space::{EtcdDisk, KernelShortage, NodeSpace, Quota, QuotaLimit, RamDisk};
 pub use state::{BootState, NodeState, StateError, StoredFile};
+pub(crate) use users::{DatedList, NodeUsers, UserList};
 
 use crate::addresses::ClusterAddresses;
 use crate::patience::{PollResult, wait_for, with_progress};

@@ -53,6 +53,8 @@ pub struct NodeState {
     /// A generation whose files were only partly copied into the running system, or with which etcd
     /// has not been restarted yet.
     pub applying: Option<u32>,
+    /// Whether it uses the cluster's list of etcd users instead of its system's. Only the full state has this.
+    pub has_stored_users: bool,
     /// Whether a rollout has begun on the node and not finished.
     pub in_rollout: bool,
     /// Only [`super::query_health`] asks for them, because that runs the recipe's checks.
@@ -169,6 +171,7 @@ impl NodeState {
                 ["next", generation] => state.reported_next = generation.parse().ok(),
                 ["held"] => state.is_held = true,
                 ["machine", name] => state.arch = parse_arch(name),
+                ["stored-users"] => state.has_stored_users = true,
                 ["rollout"] => state.in_rollout = true,
                 ["generation-0", word] => state.is_factory_removed = Some(word == "removed"),
                 ["applying", generation] => state.applying = generation.parse().ok(),

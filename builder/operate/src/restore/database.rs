@@ -159,6 +159,15 @@ impl<'a> Database<'a> {
         Ok(keys.into_keys().collect())
     }
 
+    pub(super) fn list_values(&self, bucket: &[u8]) -> io::Result<Vec<Vec<u8>>> {
+        let mut values = Vec::new();
+        self.visit_bucket(bucket, &mut |_, value| {
+            values.push(value.to_vec());
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(values)
+    }
+
     fn read_compaction(&self) -> io::Result<u64> {
         let mut revision = 0;
         self.visit_bucket(b"meta", &mut |name, value| {

@@ -1,6 +1,6 @@
 //! Copies of single members' data, for finding the survivor among them.
 
-use super::database::{Database, EMPTY_REVISION, History};
+use super::database::{Database, History};
 use super::members::LockedMember;
 use crate::addresses::MemberAddress;
 use crate::api::EtcdClient;
@@ -118,9 +118,6 @@ impl MemberData {
             }
             read => read?,
         };
-        if history.revision == EMPTY_REVISION {
-            return Ok(DiskData::Blank);
-        }
         // A snapshot is the database and its digest.
         copy.set_len(size)?;
         let sha256 = hash_start(copy, size)?;

@@ -52,7 +52,7 @@ impl fmt::Display for SnapshotTime {
 /// `NODE/TIME`, or `NODE` for that member's newest snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChoice {
-    node: String,
+    pub(super) node: String,
     time: Option<SnapshotTime>,
 }
 

@@ -6,6 +6,7 @@
 //! that watchers notice (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
 
 mod database;
+mod disk_copy;
 mod local_etcd;
 mod member_data;
 mod member_snapshots;
@@ -13,6 +14,7 @@ mod members;
 mod stale_keys;
 mod survivor;
 
+pub(crate) use disk_copy::{MemberDatabase, SavedDatabase};
 pub use member_snapshots::{
     MemberSnapshots, SnapshotChoice, SnapshotTime, StoredSnapshot, list_snapshots,
 };
@@ -23,6 +25,7 @@ use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::clear_restored_alarms;
 use crate::diagnosis::{Checks, ComparedSize, diagnose};
+use crate::etcd_users::{DataOrigin, RestoredUsers};
 use crate::interrupted_restore::{InterruptedRestore, RestoreRecord};
 use crate::leadership::retry_until_settled;
 use crate::node::{DataTag, NodeError, RestoreSpec};
@@ -128,6 +131,10 @@ pub fn run(
     running_etcd::check_no_member_left_out(&request.project.recipe, &before)?;
     running_etcd::check_peer_urls(&request.project.recipe, &before)?;
     let is_from_survivor = matches!(source, RestoreSource::Survivor);
+    let origin = match source {
+        RestoreSource::Member(choice) => DataOrigin::SnapshotOf(&choice.node),
+        _ => DataOrigin::File,
+    };
     let (mut snapshot, survivor) = match source {
         RestoreSource::Snapshot(snapshot) => (snapshot, None),
         RestoreSource::Member(choice) => {
@@ -158,6 +165,10 @@ pub fn run(
             without.and_then(|_| running_etcd::find_locked_version(node.node, &request.lock));
         running_etcd::check_setup(agent, *node, version)?;
     }
+    let origin = survivor
+        .as_ref()
+        .map_or(origin, |survivor| DataOrigin::Survivor(&survivor.name));
+    let users = RestoredUsers::choose(request, &cluster, origin)?;
     local_etcd::remove_leftovers(&request.out)?;
     let dropped = match without {
         None => DroppedKeys::default(),
@@ -178,6 +189,7 @@ pub fn run(
         survivor,
         undo: interrupted.recent_undo().or(undo),
     };
+    users.hand_over()?;
     interrupted.begin(&record)?;
     unfinished.set_current_state("not all members have switched to the restored data");
     if let Some(survivor) = &record.survivor {

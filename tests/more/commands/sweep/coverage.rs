@@ -14,6 +14,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("agent logs", "only reads"),
     ("agent send-database", "only reads"),
     ("agent send-snapshot", "only reads"),
+    ("agent users", "only reads"),
     ("base/usr/bin/kill", "starts no program"),
     ("base/usr/lib/imgbuild/agent", "each action counts instead"),
     ("base/usr/lib/imgbuild/emergency", "writes through `note`"),

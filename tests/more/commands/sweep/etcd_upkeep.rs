@@ -3,6 +3,7 @@
 use super::harness::Scenario;
 use crate::support::nodes::sandbox::Sandbox;
 use crate::support::run;
+use imgbuild_base::Digest;
 
 const SNAPSHOT_ETCDCTL: &str = r#"case $1 in
     endpoint) echo '[{"Status":{"dbSize":4096,"leader":1}}]' ;;
@@ -118,6 +119,32 @@ fn applying_users() {
     assert_eq!(node.sh("ls /cluster/user"), "app\nroot\n");
     node.write("/cluster/user/manual", "added by hand");
     scenario().keeps("added by hand").sweep();
+}
+
+#[test]
+fn taking_over_the_clusters_users() {
+    let node = member_with_users();
+    node.stub("systemctl", "");
+    let current = "role root\nuser root\nhas root\nuser current\n";
+    let own = Digest::of(node.read("/opt/wanted").as_bytes());
+    let sum = Digest::of(current.as_bytes());
+    node.write("/cluster/user/manual", "added by hand");
+    node.write("/cluster/enabled", "");
+    Scenario::agent(&node, &format!("store-users {own} {sum} {sum}"))
+        .input(current)
+        .sweep();
+    Scenario::new(&node, "etcd/users", USERS)
+        .remote("/cluster")
+        .may_fail("etcdctl endpoint health", "it is retried")
+        .keeps("added by hand")
+        .sweep();
+
+    // Restored data has no mark.
+    node.sh(&format!("rm /var/lib/etcd/member/mark; {USERS}"));
+    assert_eq!(node.sh("ls /cluster/user"), "current\nroot\n");
+    Scenario::agent(&node, "forget-users").sweep();
+    node.sh(USERS);
+    assert_eq!(node.sh("ls /cluster/user"), "former\nroot\n");
 }
 
 #[test]

@@ -404,7 +404,7 @@ impl RenewArgs {
 pub(crate) enum MemberVerb {
     /// Add nodes that are in the recipe and running.
     Add,
-    /// Replace a lost member: the node, running from a new disk, joins as a new member.
+    /// Replace a lost member: the node, running from a new disk, gets the data of the others.
     Replace,
     /// Remove the node permanently.
     Remove,
@@ -424,7 +424,7 @@ pub(crate) struct MemberArgs {
     #[arg(required = true, add = complete::nodes())]
     pub(crate) node: Vec<String>,
 
-    /// Replace the member even if it is healthy.
+    /// Replace the member even if it is healthy, or still has its data.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
