@@ -6,6 +6,7 @@ mod comparison;
 mod default_snapshots;
 mod directories;
 mod disaster;
+mod drills;
 mod encrypted_snapshots;
 mod expiry;
 mod first_year;

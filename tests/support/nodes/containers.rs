@@ -178,6 +178,25 @@ impl Containers {
         must(chown.arg(dir.join("system")));
     }
 
+    /// Returns the host path of a node's /var, also while the node is off.
+    pub fn var(&self, node: &str) -> PathBuf {
+        let dir = self.dir.path().join(node).join("var");
+        format!("/proc/{}/root{}", self.supervisor.id(), dir.display()).into()
+    }
+
+    /// Enlarges a disk of [`Size::Image`] and its /var, as a hypervisor and the initramfs would.
+    #[track_caller]
+    pub fn enlarge_disk(&self, node: &str, mib: u32) {
+        let script = r#"truncate --size "+$1M" "$0/var.img"
+            device=$(findmnt --noheadings --first-only --output SOURCE "$0/var")
+            losetup --set-capacity "$device"
+            resize2fs "$device""#;
+        let mut shell = Command::new("nsenter");
+        shell.args(["--mount", "--target", &self.supervisor.id().to_string()]);
+        shell.args(["sh", "-euc", script]);
+        must(shell.arg(self.dir.path().join(node)).arg(mib.to_string()));
+    }
+
     /// Waits until `status` succeeds.
     #[track_caller]
     pub fn wait_healthy(&self) {

@@ -11,6 +11,7 @@ pub mod key_holders;
 pub mod load;
 pub mod loopback;
 pub mod namespaces;
+pub mod past;
 pub mod programs;
 pub mod sandbox;
 pub mod sequences;

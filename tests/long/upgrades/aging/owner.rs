@@ -4,7 +4,8 @@
 use super::mirror::Mirror;
 use super::node::Node;
 use crate::support::fixtures::inputs::{cloned_store, first_nodes, recipe_copy, replace_in};
-use crate::support::{imgbuild, must, repository, run};
+use crate::support::program::hurry;
+use crate::support::{imgbuild, must, run};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -49,10 +50,6 @@ impl Owner {
         let recipe = copy_recipe(dir, name);
         fs_err::remove_file(recipe.with_extension("lock")).unwrap();
         cloned_store(&dir.join("store"), |_| false);
-        let mut cc = Command::new("cc");
-        cc.args(["-shared", "-fPIC", "-o"])
-            .arg(dir.join("hurry.so"));
-        must(cc.arg(repository().join("tests/support/nodes/sequences/hurry.c")));
         Self {
             dir: dir.to_owned(),
             text: fs_err::read_to_string(&recipe).unwrap(),
@@ -108,7 +105,7 @@ impl Owner {
     /// Completes a command that ends with env(1) to `imgbuild COMMAND RECIPE WORDS...`.
     fn imgbuild(&self, mut env: Command, line: &str) -> Command {
         let (verb, words) = line.split_once(' ').unwrap_or((line, ""));
-        env.arg(format!("LD_PRELOAD={}/hurry.so", self.dir.display()));
+        env.arg(hurry::preload());
         env.arg(imgbuild().get_program())
             .arg(verb)
             .arg(&self.recipe);

@@ -5,6 +5,7 @@ use super::fixture::{FIXTURE, search_path};
 use crate::support::fixtures::inputs::new_ssh_key;
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::{Machines, NODES};
+use crate::support::program::hurry;
 use crate::support::{imgbuild, must, run, scratch};
 use std::cell::Cell;
 use std::net::Ipv4Addr;
@@ -375,7 +376,7 @@ impl<'a> Team<'a> {
     fn run(&mut self, line: &str) -> Result<String, String> {
         let (line, program) = (line.replace("NAME", &self.find_name()), imgbuild());
         let mut command = self.nodes.command("env");
-        command.arg(format!("LD_PRELOAD={}", FIXTURE.library().display()));
+        command.arg(hurry::preload());
         command.arg(program.get_program()).args(line.split(' '));
         command.envs(
             program

@@ -4,6 +4,7 @@ use super::event::{Invocation, Verb};
 use super::fixture::{FIXTURE, search_path};
 use crate::support::imgbuild;
 use crate::support::nodes::namespaces::{Machines, NODES};
+use crate::support::program::hurry;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -29,7 +30,7 @@ impl Client {
     ) -> Self {
         let dir = crate::support::scratch();
         let mut command = nodes.command("env");
-        command.arg(format!("LD_PRELOAD={}", FIXTURE.library().display()));
+        command.arg(hurry::preload());
         let program = imgbuild();
         command
             .arg(program.get_program())

@@ -5,7 +5,6 @@ use crate::support::fixtures::inputs::own_recipe;
 use crate::support::fixtures::release_key::trust_new_key;
 use crate::support::{build, imgbuild, must, repository, shared_scratch};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::LazyLock;
 
 pub(super) static FIXTURE: LazyLock<Fixture> = LazyLock::new(Fixture::build);
@@ -39,9 +38,6 @@ impl Fixture {
         }
         fixture.write_recipe(&recipe, Version::default());
         build(recipe.to_str().unwrap(), &fixture.images());
-        let mut cc = Command::new("cc");
-        cc.args(["-shared", "-fPIC", "-o"]).arg(fixture.library());
-        must(cc.arg(sources().join("hurry.c")));
         fixture
     }
 
@@ -51,11 +47,6 @@ impl Fixture {
 
     pub(super) fn release(&self, public: u8) -> PathBuf {
         self.dir.join(format!("release-{public}"))
-    }
-
-    /// The compiled `hurry.c`.
-    pub(super) fn library(&self) -> PathBuf {
-        self.dir.join("hurry.so")
     }
 
     /// Creates an administrator's checkout, and returns its recipe.
