@@ -8,7 +8,7 @@ use crate::support::{build, must, run, scratch};
 
 const ADDRESS: &str = "10.40.0.11";
 
-/// Each of these lines alone would lock root out.
+/// Most of these lines alone would lock root out.
 const HARDENED: &str = "Port 2222
 PerSourcePenalties no
 PermitRootLogin no
@@ -21,6 +21,7 @@ ForceCommand echo forced
 ChrootDirectory /nowhere
 MaxSessions 0
 RefuseConnection yes
+RevokedKeys /dev/null
 Match User anna
     AuthenticationMethods publickey
     ChrootDirectory none

@@ -47,6 +47,28 @@ const METHODS: [(&str, &[&str], bool); 5] = [
     ("gssapi-with-mic", &["GSSAPIAuthentication"], false),
 ];
 
+/// The defaults of OpenSSH 10.0's client, from ssh_config(5).
+const CLIENT_ALGORITHMS: [(&str, &str); 3] = [
+    (
+        "Ciphers",
+        "aes256-gcm@openssh.com aes128-gcm@openssh.com chacha20-poly1305@openssh.com aes128-ctr aes192-ctr \
+         aes256-ctr",
+    ),
+    (
+        "KexAlgorithms",
+        "curve25519-sha256 curve25519-sha256@libssh.org mlkem768x25519-sha256 sntrup761x25519-sha512 \
+         sntrup761x25519-sha512@openssh.com ecdh-sha2-nistp256 ecdh-sha2-nistp384 ecdh-sha2-nistp521 \
+         diffie-hellman-group-exchange-sha256 diffie-hellman-group14-sha256 diffie-hellman-group16-sha512 \
+         diffie-hellman-group18-sha512",
+    ),
+    (
+        "MACs",
+        "hmac-sha2-256-etm@openssh.com hmac-sha2-512-etm@openssh.com hmac-sha1-etm@openssh.com \
+         umac-64-etm@openssh.com umac-128-etm@openssh.com hmac-sha2-256 hmac-sha2-512 hmac-sha1 \
+         umac-64@openssh.com umac-128@openssh.com",
+    ),
+];
+
 pub(super) fn check_starts(settings: &[SshdSetting]) -> Result<(), ComposeNodeError> {
     for setting in settings {
         if !setting.is_global()
@@ -106,23 +128,7 @@ pub(super) fn check_admits_user(
     settings: &[SshdSetting],
     user: &str,
 ) -> Result<(), ComposeNodeError> {
-    const HOST_KEY: &str = "ssh-ed25519";
-    if let Some(setting) = settings
-        .iter()
-        .find(|one| one.has_keyword("HostKeyAlgorithms"))
-    {
-        let list = setting.value();
-        let is_offered = match list.strip_prefix('-') {
-            Some(removed) => !matches_list(removed, HOST_KEY),
-            None => list.starts_with(['+', '^']) || matches_list(list, HOST_KEY),
-        };
-        if !is_offered {
-            return Err(setting.error(
-                "hides the host key that `imgbuild deploy` uses to identify the node",
-                "allow ssh-ed25519",
-            ));
-        }
-    }
+    check_algorithms(settings)?;
     // sshd adds up the lists of all blocks that match.
     let in_blocks = settings.iter().filter(|one| !one.criteria.is_empty());
     for setting in in_blocks.filter(|one| can_match(&one.criteria, user)) {
@@ -144,6 +150,45 @@ pub(super) fn check_admits_user(
         }
     }
     Ok(())
+}
+
+/// Checks that ssh can connect with its default algorithms. They are chosen before sshd knows the user.
+fn check_algorithms(settings: &[SshdSetting]) -> Result<(), ComposeNodeError> {
+    let find_without = |keyword: &str, wanted: &str| {
+        let setting = settings
+            .iter()
+            .find(|setting| setting.has_keyword(keyword))?;
+        let mut wanted = wanted.split_whitespace();
+        (!wanted.any(|name| offers(setting.value(), name))).then_some(setting)
+    };
+    if let Some(setting) = find_without("HostKeyAlgorithms", "ssh-ed25519") {
+        return Err(setting.error(
+            "hides the host key that `imgbuild deploy` uses to identify the node",
+            "allow ssh-ed25519",
+        ));
+    }
+    // ssh prefers this cipher, which needs no MAC.
+    let needs_mac = find_without("Ciphers", "chacha20-poly1305@openssh.com").is_some();
+    for (keyword, defaults) in CLIENT_ALGORITHMS {
+        if let Some(setting) = find_without(keyword, defaults)
+            && (needs_mac || keyword != "MACs")
+        {
+            let first = defaults.split(' ').next().unwrap_or_default();
+            return Err(setting.error(
+                "leaves no algorithm that ssh uses by default, which would lock `imgbuild deploy` out",
+                &format!("allow {first}"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a list of algorithms leaves `name`. A list that only adds or removes some is taken to start with it.
+fn offers(list: &str, name: &str) -> bool {
+    match list.strip_prefix('-') {
+        Some(removed) => !matches_list(removed, name),
+        None => list.starts_with(['+', '^']) || matches_list(list, name),
+    }
 }
 
 /// Whether a `Match` block can apply to `user`, whose only group is root.

@@ -52,7 +52,7 @@ pub(crate) const AGENT: &str = "/usr/lib/imgbuild/agent";
 
 /// Values that undo settings which would get in the way of a deploy. Each is written only if the
 /// recipe uses its keyword, since older versions of sshd do not support all of them.
-const NEUTRAL: [(&str, &str); 11] = [
+const NEUTRAL: [(&str, &str); 13] = [
     ("Banner", "none"),
     ("ChannelTimeout", "none"),
     ("ChrootDirectory", "none"),
@@ -60,9 +60,13 @@ const NEUTRAL: [(&str, &str); 11] = [
     ("ClientAliveInterval", "15"),
     ("MaxAuthTries", "6"),
     ("MaxSessions", "10"),
+    ("PAMServiceName", "sshd"),
     ("PubkeyAuthOptions", "none"),
     ("RefuseConnection", "no"),
-    ("RevokedKeys", "none"),
+    // In a `Match` block, sshd takes `none` for the name of a missing file, and refuses every key.
+    ("RevokedKeys", "/dev/null"),
+    // It has no `none`, but the first list replaces the others.
+    ("SetEnv", "LANG=C"),
     ("UnusedConnectionTimeout", "none"),
 ];
 

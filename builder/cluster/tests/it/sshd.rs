@@ -60,6 +60,12 @@ fn rejects_settings_that_would_lock_deploy_out() {
         ("Port 70000", "from 1 to 65535"),
         ("PermitRootLogin never", "use yes, no"),
         ("HostKeyAlgorithms rsa-sha2-512", "allow ssh-ed25519"),
+        ("Ciphers aes256-cbc", "allow aes256-gcm"),
+        (
+            "KexAlgorithms diffie-hellman-group1-sha1",
+            "allow curve25519",
+        ),
+        ("Ciphers aes256-ctr\nMACs hmac-md5", "allow hmac-sha2-256"),
         ("Match User anna\nPort 2222", "above the first Match"),
         (
             "AuthenticationMethods publickey,password",
@@ -82,6 +88,8 @@ fn rejects_settings_that_would_lock_deploy_out() {
         "AuthenticationMethods publickey,password\nPasswordAuthentication yes",
         "Match Address 10.0.0.0/8 User *,!imgbuild-deploy\nDenyUsers *",
         "HostKeyAlgorithms -ssh-rsa",
+        "Ciphers aes256-ctr\nMACs hmac-sha2-512\nKexAlgorithms -ecdh-*",
+        "MACs hmac-md5",
     ] {
         compose(DROP_IN, content).unwrap();
     }
