@@ -9,7 +9,7 @@ use crate::{ComposeNodeError, budget, data_dir};
 use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::EtcdSeries;
-use imgbuild_recipe::resolved::MemberNode;
+use imgbuild_recipe::resolved::{MemberNode, Tuning};
 use imgbuild_recipe::values::AutoCompaction;
 use minijinja::context;
 
@@ -81,6 +81,7 @@ pub(crate) fn add(
         catch_up_name => name_unless(has_option(CATCH_UP) || has_option(OLD_CATCH_UP), catch_up),
         heap_name => if has_heap { "" } else { HEAP },
         max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
+        quota_ceiling => has_32_bit_member(recipe).then_some(Tuning::LARGEST_QUOTA_32.get()),
         max_wals => budget::max_wals(node).unwrap_or(0),
         snapshots => snapshot_dir.transpose()?.unwrap_or_default(),
         may_compact => if tuning.auto_compaction == AutoCompaction::Off { "" } else { "yes" },
@@ -103,8 +104,10 @@ fn add_reclaim_service(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
 /// Returns etcd's default, or what leaves space in a 32-bit address space. Every member holds all
 /// data, so one such member limits the others.
 fn largest_quota(recipe: &Recipe) -> ByteSize {
-    let is_32_bit = recipe
-        .members()
-        .any(|node| node.machine().arch == Arch::Armhf);
-    ByteSize::mib(if is_32_bit { 512 } else { 2048 })
+    ByteSize::mib(if has_32_bit_member(recipe) { 512 } else { 2048 })
+}
+
+fn has_32_bit_member(recipe: &Recipe) -> bool {
+    let mut members = recipe.members();
+    members.any(|node| node.machine().arch == Arch::Armhf)
 }

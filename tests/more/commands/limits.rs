@@ -7,6 +7,7 @@ use crate::support::nodes::sandbox::Sandbox;
 use crate::support::{imgbuild, must, run, scratch};
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::budget::DiskBudget;
+use imgbuild_recipe::Recipe;
 use std::process::Command;
 
 pub(crate) const LIMITS: &str = "/usr/local/lib/imgbuild/etcd-limits";
@@ -14,9 +15,16 @@ const MIB: u64 = 1 << 20;
 
 /// Returns a member with these `[etcd]` keys, and with /var and memory of these sizes in MiB.
 pub(crate) fn member(keys: &str, var: u64, memory: u64) -> Sandbox {
+    member_of(
+        &recipe(&format!("config = 'flags'\n{keys}"), ""),
+        var,
+        memory,
+    )
+}
+
+fn member_of(recipe: &Recipe, var: u64, memory: u64) -> Sandbox {
     let node = Sandbox::empty();
-    let keys = format!("config = 'flags'\n{keys}");
-    lay_out(&recipe(&keys, ""), [1; 32], today(), &node.path("/srv"));
+    lay_out(recipe, [1; 32], today(), &node.path("/srv"));
     node.write("/opt/meminfo", &format!("MemTotal: {} kB\n", memory * 1024));
     node.sh(&format!(
         "set -e; cp -r /srv/node/usr/local /usr/; rm -r /srv/*; chmod 755 {LIMITS} /usr/local/lib/imgbuild/etcd-snapshot*
@@ -88,6 +96,18 @@ fn quota_stays_above_existing_data_but_does_not_grow_with_restarts() {
     assert_says(&choose(&node), &["quota=16 "]);
     node.sh("mount -o remount,size=860M /var");
     assert_says(&choose(&node), &["quota=214 "]);
+}
+
+#[test]
+fn armhf_does_not_keep_a_former_quota_that_it_cannot_defragment() {
+    let text = "cluster.name = 'pi'\nimage = { board = 'raspberry-pi', arch = 'armhf' }\n\
+                etcd.config = 'flags'\nnetwork.subnet = '10.0.0.0/24'\n\
+                node = [{ name = 'a', address = '10.0.0.10' }]";
+    let node = member_of(&imgbuild_recipe::load(text, "pi.toml").unwrap(), 8000, 4000);
+    assert_says(&choose(&node), &["quota=512 "]);
+    node.sh("echo 1073741824 >\"$(grep -rlx 536870912 /var)\"");
+    store(&node, 700);
+    assert_says(&choose(&node), &["quota=930 "]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::options;
 use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::etcd as keys;
 use crate::keys::texts::ListenSetting;
-use crate::resolved::{AdvertisedUrls, Board, Etcd, Tuning};
+use crate::resolved::{AdvertisedUrls, Board, Etcd, Tuning, Warning};
 use imgbuild_base::{Arch, ByteSize};
 use std::collections::BTreeMap;
 
@@ -203,19 +203,26 @@ fn read_raft_timing(
 
 fn read_quota(table: &Table<'_>, arch: Option<Arch>) -> Result<Option<ByteSize>, Reported> {
     const SMALLEST: ByteSize = ByteSize::mib(16);
-    const LARGEST_32: ByteSize = ByteSize::mib(1024);
+    /// Earlier versions accepted this much on armhf.
+    const TOLERATED_32: ByteSize = ByteSize::mib(1024);
     let Some(quota) = table.get_optional(&keys::QUOTA)? else {
         return Ok(None);
     };
     let (message, help) = if quota.value < SMALLEST {
         ("is too small to be useful", "expected at least 16 MiB")
-    } else if arch == Some(Arch::Armhf) && quota.value > LARGEST_32 {
+    } else if arch != Some(Arch::Armhf) || quota.value <= Tuning::LARGEST_QUOTA_32 {
+        return Ok(Some(quota.value));
+    } else if quota.value <= TOLERATED_32 {
+        table.checker().warn(Warning::LoweredQuota {
+            quota: quota.value,
+            used: Tuning::LARGEST_QUOTA_32,
+        });
+        return Ok(Some(Tuning::LARGEST_QUOTA_32));
+    } else {
         (
             "is more than a 32-bit etcd can map into its address space",
-            "expected at most 1 GiB on armhf",
+            "expected at most 930 MiB on armhf",
         )
-    } else {
-        return Ok(Some(quota.value));
     };
     let message = format!(
         "`{}`: {} {message}",

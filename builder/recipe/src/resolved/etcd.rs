@@ -193,6 +193,10 @@ pub struct Tuning {
 }
 
 impl Tuning {
+    /// The largest quota with a 32-bit member. etcd maps 110 % of its quota (`server/storage/backend.go`),
+    /// and bbolt rounds more than 1 GiB up to 2 GiB. That leaves no space to map a defragmented copy.
+    pub const LARGEST_QUOTA_32: ByteSize = ByteSize::mib(930);
+
     /// Returns the addresses in `listen-client-http-urls` that use TLS, if that option is set.
     pub fn https_listeners(&self) -> Option<Vec<SocketAddr>> {
         let Some(OptionValue::List(urls)) = self.options.get("listen-client-http-urls") else {

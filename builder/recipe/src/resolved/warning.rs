@@ -345,6 +345,11 @@ pub enum Warning {
     MixedPostgres { one: NodeName, other: NodeName },
     #[error("{node}: the quota of {quota} is above 8 GiB, the maximum that etcd recommends")]
     LargeQuota { node: NodeName, quota: ByteSize },
+    #[error(
+        "etcd cannot defragment its database on armhf with a quota of {quota}, so members get {used}: \
+         set `etcd.quota` to that or less"
+    )]
+    LoweredQuota { quota: ByteSize, used: ByteSize },
 }
 
 /// Formats the warnings. Identical warnings for several nodes are merged into one that lists their

@@ -233,3 +233,21 @@ fn public_recipe_keeps_the_features_and_downloads_of_each_machine() {
         }
     }
 }
+
+#[test]
+fn quota_that_armhf_cannot_defragment_is_lowered_for_all_members() {
+    let mib = imgbuild_base::ByteSize::mib;
+    for (quota, own, used, is_lowered) in [
+        ("1G", ARMHF_PI, 930, true),
+        ("931M", ARMHF_PI, 930, true),
+        ("930M", ARMHF_PI, 930, false),
+        ("1G", "", 1024, false),
+    ] {
+        let recipe = load_mixed(&format!("etcd.quota = '{quota}'"), own);
+        for member in recipe.members() {
+            assert_eq!(member.tuning.quota, Some(mib(used)), "{quota}");
+        }
+        let warns = |warning: &Warning| matches!(warning, Warning::LoweredQuota { .. });
+        assert_eq!(recipe.warnings.iter().any(warns), is_lowered, "{quota}");
+    }
+}

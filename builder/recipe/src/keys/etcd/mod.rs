@@ -177,8 +177,8 @@ pub(crate) static QUOTA: Key<ByteSize, Optional> = Key::optional(
     "quota",
     &SIZE,
     "what fits the node's disk and memory, up to 2G, or 512M if any member is armhf",
-    "Size of the database at which etcd stops accepting writes. The address space of armhf holds \
-     at most 1G.",
+    "Size of the database at which etcd stops accepting writes. If any member is armhf, at most 930M: \
+     its address space is too small to defragment more. A value up to 1G is lowered to that, with a warning.",
 )
 .aliases(&["quota_backend_bytes", "quota_bytes"]);
 
