@@ -65,7 +65,7 @@ impl<'a> ClusterKeys<'a> {
         hint: &str,
         events: &Events,
     ) -> Result<Self, AnyError> {
-        let lock = project.matching_lock()?;
+        let lock = project.existing_lock()?;
         let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, events)?;
         let record =
             SecretRecord::from_output(out).or_else(|| SecretRecord::from_lock(project, &lock));
@@ -74,7 +74,7 @@ impl<'a> ClusterKeys<'a> {
             .map_err(|error| AnyError::from(error).hint(hint))?;
         // Certificates do not depend on the recipe's local files, but the ssh port may.
         let sources = if project.recipe.nodes.iter().any(sshd::may_be_configured) {
-            project.sources().unwrap_or_default()
+            project.readable_sources()
         } else {
             RecipeFiles::default()
         };

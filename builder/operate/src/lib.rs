@@ -47,6 +47,7 @@ pub mod first_boot;
 pub mod flaws;
 mod host_keys;
 pub mod interrupted_restore;
+mod join_layer;
 mod kept_files;
 mod leadership;
 pub mod maintenance_lock;

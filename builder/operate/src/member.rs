@@ -11,11 +11,10 @@ use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, NodeState, RemoteNode};
 use crate::patience::with_progress;
 use crate::survey::Survey;
 use crate::two_members::{self, PairRepair};
-use crate::{protection, running_etcd};
+use crate::{join_layer, protection, running_etcd};
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
-use imgbuild_engine::build;
-use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::images::member_layer::MemberLayer;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::{MemberNode, Node};
 use std::collections::BTreeSet;
@@ -39,8 +38,8 @@ pub enum MemberChange {
 struct Newcomer<'a> {
     node: MemberNode<'a>,
     agent: RemoteNode<'a>,
-    /// The system in its image, which would found a cluster.
-    founding: NodeSystem,
+    /// As in its image, which would found a cluster.
+    founding: MemberLayer,
 }
 
 /// Changes the membership of the request's nodes, one at a time, and returns the resulting members.
@@ -92,7 +91,7 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         let users = JoiningUsers::find(recipe, &cluster, *node, |other| {
             others.contains(&other.name)
         })?;
-        let system = build_system(request, &cluster, node, &JoinMode::Joins(others))?;
+        let system = join_layer::compose(request, &cluster, *node, &JoinMode::Joins(others))?;
         let joining = JoiningNode {
             node: *node,
             reached: agent,
@@ -165,9 +164,10 @@ fn prepare_newcomer<'a>(
     let version = running_etcd::find_locked_version(node.node, &request.lock);
     running_etcd::check_setup(&agent, node, version)?;
     JoiningUsers::check_disk(&request.project.recipe, &agent, node)?;
-    let founding = build_system(request, cluster, &node, &JoinMode::Founds)?;
+    let founding = join_layer::compose(request, cluster, node, &JoinMode::Founds)?;
     let state = await_limits(&agent)?;
-    protection::check_kind(&founding, &state.protection)?;
+    let is_signed = request.project.recipe.image.secure_boot.is_own();
+    protection::check_kind(agent.name, node.image.encrypt, is_signed, &state.protection)?;
     if let Some(database) = LeaderDatabase::measure(cluster) {
         database.check_fit(agent.name, &state)?;
     }
@@ -185,16 +185,4 @@ fn await_limits(agent: &RemoteNode<'_>) -> Result<NodeState, NodeError> {
         answer => Ok(answer),
     };
     retry_for(LIMITS_TIMEOUT, query).unwrap_or_else(|()| agent.health())
-}
-
-fn build_system(
-    request: &BuildRequest,
-    cluster: &ClusterAccess,
-    node: &Node,
-    mode: &JoinMode,
-) -> Result<NodeSystem, AnyError> {
-    let mut systems = build::node_systems(request, &cluster.secret, mode)?.into_iter();
-    systems
-        .find(|system| system.node == node.name)
-        .ok_or_else(|| Failure::Other.error(format!("no system was built for {}", node.name)))
 }

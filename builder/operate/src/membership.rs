@@ -16,7 +16,7 @@ use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath, Untrusted};
 use imgbuild_cluster::config::peer_urls;
 use imgbuild_cluster::{Quorum, directories, first_start, is_token_key};
-use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::images::member_layer::MemberLayer;
 use imgbuild_recipe::resolved::{self, MemberNode};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -44,8 +44,8 @@ pub(crate) struct JoiningNode<'a> {
     pub(crate) node: MemberNode<'a>,
     pub(crate) reached: &'a RemoteNode<'a>,
     pub(crate) users: &'a JoiningUsers,
-    /// The system configured to join an existing cluster.
-    pub(crate) system: &'a NodeSystem,
+    /// Its files, configured to join an existing cluster.
+    pub(crate) system: &'a MemberLayer,
     /// The node layer that it runs now, which is configured to bootstrap a new cluster.
     pub(crate) founding: &'a Tree,
 }
@@ -97,13 +97,16 @@ impl JoiningNode<'_> {
         let present = self
             .reached
             .running_layer_entries(&self.reached.health()?)?;
-        let missing = layer.iter().find(|(path, entry)| {
-            matches!(entry.kind, Kind::File(_))
-                && settings.contains(&path.absolute())
+        let files = layer
+            .iter()
+            .filter(|(_, entry)| matches!(entry.kind, Kind::File(_)));
+        let mut paths = files.map(|(path, _)| path).chain(&self.system.other_files);
+        let missing = paths.find(|path| {
+            settings.contains(&path.absolute())
                 && !sent.contains(&path.to_string())
                 && !present.paths.contains_key(path.as_str())
         });
-        let Some((path, _)) = missing else {
+        let Some(path) = missing else {
             return Ok(());
         };
         let error = Failure::Recipe.error(format!(
@@ -326,9 +329,7 @@ fn apply_join_config(
     events: &Events,
 ) -> Result<(), NodeError> {
     let (system, reached) = (newcomer.system, newcomer.reached);
-    let Some(layer) = system.layers.last() else {
-        return Ok(());
-    };
+    let layer = &system.file;
     let path = format!(
         "{}/{}",
         node_layer_dir(system.encrypt),

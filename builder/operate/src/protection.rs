@@ -4,7 +4,6 @@ use crate::advice::{Advice, CureOrder, Urgency};
 use crate::node::Protection;
 use imgbuild_base::{AnyError, Digest, Failure, Untrusted};
 use imgbuild_engine::boot_loader::SignedLoader;
-use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Encryption, Node};
 
@@ -24,11 +23,15 @@ fn reflash_boot_hint(node: &str) -> String {
 }
 
 /// Rejects changes to encryption or Secure Boot, which cannot be applied to a running node.
-pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), AnyError> {
-    let node = system.node.as_str();
-    let (key, remedy) = if system.encrypt.is_on() != has.encryption.is_on() {
+pub(crate) fn check_kind(
+    node: &str,
+    encrypt: Encryption,
+    is_signed: bool,
+    has: &Protection,
+) -> Result<(), AnyError> {
+    let (key, remedy) = if encrypt.is_on() != has.encryption.is_on() {
         ("encrypt", reflash_disk_hint(node))
-    } else if system.boot_keys.is_some() != has.signer.is_some() {
+    } else if is_signed != has.signer.is_some() {
         ("secure_boot", reflash_boot_hint(node))
     } else {
         return Ok(());

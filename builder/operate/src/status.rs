@@ -127,7 +127,7 @@ fn collect_unchecked(
         let remedy = "put the lock that was deployed next to the recipe";
         all.push(Unchecked::new(
             CheckSubject::Lock,
-            "no lock matches the recipe",
+            "the recipe has no readable lock",
             remedy,
         ));
     }

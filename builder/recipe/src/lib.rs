@@ -52,6 +52,7 @@ mod print;
 pub mod resolved;
 mod schema;
 mod source_files;
+mod unlocked_line;
 pub mod values;
 mod write;
 
@@ -76,6 +77,7 @@ pub use print::KeyLocations;
 pub use resolved::Recipe;
 pub use schema::{reference, schema};
 pub use source_files::SourceLocation;
+pub use unlocked_line::UnlockedLine;
 pub use write::complete::complete;
 pub use write::edit::{EditError, keep_debian_etcd, with_etcd_version};
 pub use write::public::{is_public_recipe, public_recipe};

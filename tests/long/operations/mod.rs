@@ -27,4 +27,5 @@ mod status;
 mod tokens;
 mod troubles;
 mod typo;
+mod unlocked;
 mod verdict;

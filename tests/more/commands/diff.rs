@@ -367,3 +367,67 @@ fn checks_use_variables_and_replacing_those_of_a_base_is_reported() {
         &["replaces all such commands in the base recipe", "base.toml"],
     );
 }
+
+#[test]
+fn unlocked_edit_is_named_and_the_node_layers_are_still_compared() {
+    let checkout = Checkout::new(SERVICE, &[]);
+    checkout.edit("colour = red", "colour = blue");
+    checkout.edit("[image]\n", "[image]\npackages = [\n  'jq',\n]\n");
+    let line = checkout.sh("grep -n jq *.toml | cut -d: -f1");
+    let line = format!("{RECIPE}:{}: image.packages is \"jq\"", line.trim());
+    let expected = ["+colour = blue", &line, "not compared: packages"];
+    let text = must(&mut checkout.imgbuild("diff"));
+    assert_says(&text, &expected);
+    assert!(!text.contains("a deploy to"), "{text}");
+    assert_says(&checkout.diff_json()["unlocked"].to_string(), &["jq"]);
+
+    // No node can run a commit that does not match its lock.
+    checkout.commit();
+    assert_says(&must(&mut checkout.imgbuild("diff")), &expected);
+    must_fail(&mut checkout.imgbuild("diff --exit-code"), 8);
+
+    checkout.append("[[unit]]\nname = 'of-a-package.service'\nwanted_by = ['multi-user.target']\n");
+    let text = must(&mut checkout.imgbuild("diff"));
+    assert_says(&text, &[&line, "not compared: the nodes' systems"]);
+}
+
+#[test]
+fn commands_in_the_error_about_an_unlocked_edit_build_without_it() {
+    let checkout = Checkout::new("", &[("base.toml", "[image]\n")]);
+    checkout.sh("sed -i '1i extends = \"base.toml\"' debian-3node.toml");
+    checkout.commit();
+    let build = |out: &str| checkout.imgbuild(&format!("build --format layers --out {out}"));
+    must(&mut build("out"));
+    let list_layers = |out: &str| checkout.sh(&format!("cat {out}/SHA256SUMS"));
+    let follow_advice = |out: &str| {
+        let error = must_fail(&mut build(out), 4);
+        assert_says(&error, &["base.toml:2: image.packages", "imgbuild lock"]);
+        let read_state = || checkout.sh("git status; git stash list; cat base.toml");
+        let before = read_state();
+        let commands = error
+            .lines()
+            .filter_map(|line| line.trim().strip_prefix('`'));
+        for command in commands {
+            let mut words = command.trim_end_matches('`').split(' ');
+            let mut program = match words.next() {
+                Some("git") => Command::new("git"),
+                _ => imgbuild(),
+            };
+            must(program.current_dir(&checkout.0).args(words));
+        }
+        assert_eq!(list_layers(out), list_layers("out"));
+        assert_eq!(read_state(), before);
+    };
+    checkout.sh("git config user.name test; git config user.email test@example.org");
+    checkout.sh("echo \"packages = ['jq']\" >>base.toml");
+    follow_advice("out-edited");
+    checkout.commit();
+    checkout.commit();
+    follow_advice("out-committed");
+    checkout.append("# more\n");
+    follow_advice("out-both");
+
+    // A commit with a different lock may have keys that have been replaced since.
+    checkout.sh("sed -i 's/^epoch = .*/&\\ncertificates-before = 1/' debian-3node.lock");
+    assert!(!must_fail(&mut build("out"), 4).contains("git "));
+}

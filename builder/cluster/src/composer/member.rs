@@ -37,7 +37,8 @@ impl Composer<'_> {
         node: MemberNode<'_>,
         below: &LowerLayers,
     ) -> Result<(), ComposeNodeError> {
-        self.add_member_files(layer, node, KeyOwners::Users(below), node.etcd.run)?;
+        let owners = KeyOwners::Users(below);
+        self.add_member_files(layer, node, owners, node.etcd.run, &self.origin)?;
         add_data_directories(layer, node)
     }
 
@@ -60,19 +61,20 @@ impl Composer<'_> {
 
     /// Adds everything that makes a machine a cluster member: certificates, configuration, the unit
     /// or pod, and tools.
-    fn add_member_files(
+    pub(super) fn add_member_files(
         &self,
         layer: &mut LayerTree,
         node: MemberNode<'_>,
         owners: KeyOwners<'_>,
         run: RunMode,
+        origin: &JoinMode,
     ) -> Result<(), ComposeNodeError> {
         let mut files = layout::certificate_paths(&node.pki)?;
         if let Some(rights) = &self.recipe.rights {
             (files.client_cert, files.client_key) = layout::admin_paths(&node.pki)?;
             rights::add(layer, self.recipe, rights, node.etcd, &self.secrets)?;
         }
-        let settings = config::settings(self.recipe, node, &files, &self.origin)?;
+        let settings = config::settings(self.recipe, node, &files, origin)?;
         let rendered = config::render(node.etcd, &settings)?;
         let prestart = first_start::prestart_command(self.recipe, node, &settings)?;
         self.add_keys(layer, node, &files, owners)?;
@@ -179,6 +181,7 @@ impl Composer<'_> {
             node,
             KeyOwners::Etcd(overlay::IDS),
             RunMode::Service,
+            &self.origin,
         )?;
         overlay::from_layer(layer, node.etcd, self.issuance.from)
     }

@@ -1,4 +1,5 @@
 mod admin_bundle;
+mod joining;
 mod key_search;
 mod member;
 

@@ -6,6 +6,7 @@ pub mod formats;
 mod installer;
 pub mod layer_contents;
 pub mod layout;
+pub mod member_layer;
 pub mod node_disk;
 pub(crate) mod node_layer;
 pub mod shared_disk;

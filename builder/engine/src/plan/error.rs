@@ -37,6 +37,8 @@ pub enum PlanError {
     NotReleased(String),
     #[error("go.mod or go.sum of the program {0} has changed since it was locked")]
     ChangedRequirements(ArtifactName),
+    #[error("cannot plan a build from a request for running nodes")]
+    NotForBuilding,
     #[error("describing the lock")]
     State(#[source] serde_json::Error),
     #[error("describing the node {node}")]
@@ -63,7 +65,10 @@ impl Classified for PlanError {
                 Failure::Lock.hint("run `imgbuild lock NAME` to pin its modules again")
             }
             Self::State(_) => Failure::Lock.into(),
-            Self::Overlay(_) | Self::Container(_) | Self::Describe { .. } => Failure::Other.into(),
+            Self::Overlay(_)
+            | Self::Container(_)
+            | Self::NotForBuilding
+            | Self::Describe { .. } => Failure::Other.into(),
         }
     }
 }

@@ -23,6 +23,7 @@ use imgbuild_base::{AnyError, Digest, Events, NodeName, Tree};
 use imgbuild_recipe::resolved::Node;
 use stand_ins::StandIns;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// A recipe with stand-ins for its secrets.
 #[derive(Debug)]
@@ -39,7 +40,26 @@ impl PreviewRequest {
         resources: &ResourceOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
-        let mut request = BuildRequest::without_secrets(project, resources, events)?;
+        let request = BuildRequest::without_secrets(project, resources, events)?;
+        Self::with_stand_ins(request, skipped)
+    }
+
+    /// Like [`Self::new`], for a recipe that does not match its lock. See [`Preview::with_node_layers_of`].
+    pub fn for_node_layers(
+        project: Project,
+        skipped: &BTreeSet<String>,
+        resources: &ResourceOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
+        let lock = project.existing_lock()?;
+        let request = BuildRequest::without_inputs(project, lock, resources, events)?;
+        Self::with_stand_ins(request, skipped)
+    }
+
+    fn with_stand_ins(
+        mut request: BuildRequest,
+        skipped: &BTreeSet<String>,
+    ) -> Result<Self, AnyError> {
         let stand_ins = StandIns::new(&request.project, skipped);
         let sources = stand_ins::read_sources(&request.project, skipped)?;
         stand_ins::replace_keys(&mut request.project.recipe);
@@ -87,7 +107,7 @@ impl PreviewRequest {
         // The recipe may be a temporary copy.
         plan.root = None;
         Ok(Preview {
-            assembly: Assembly::realise(&self.request, plan, None)?,
+            assembly: Arc::new(Assembly::realise(&self.request, plan, None)?),
             source: self,
         })
     }
@@ -96,10 +116,18 @@ impl PreviewRequest {
 #[derive(Debug)]
 pub struct Preview<'a> {
     source: &'a PreviewRequest,
-    assembly: Assembly<'a>,
+    assembly: Arc<Assembly<'a>>,
 }
 
-impl Preview<'_> {
+impl<'a> Preview<'a> {
+    /// Returns the node layers of `source`, on these shared layers. Only nodes of both recipes have one.
+    pub fn with_node_layers_of(&self, source: &'a PreviewRequest) -> Self {
+        Self {
+            source,
+            assembly: Arc::clone(&self.assembly),
+        }
+    }
+
     pub const fn source(&self) -> &PreviewRequest {
         self.source
     }

@@ -47,7 +47,7 @@ pub fn from_secret(
 
 /// Exports a key file that can sign releases without the cluster secret.
 pub fn export(project: &Project, secret: &ClusterSecret) -> Result<PrivateText, AnyError> {
-    let keys = from_secret(project, &project.matching_lock()?, secret)?
+    let keys = from_secret(project, &project.existing_lock()?, secret)?
         .ok_or_else(not_configured_error)?;
     // The platform key is not exported, so the file must include its signatures.
     signed::enrolment_files(&keys)?;

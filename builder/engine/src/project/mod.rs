@@ -22,6 +22,7 @@ pub mod secret;
 mod source_tree;
 mod sources;
 mod underline;
+pub mod unlocked;
 pub mod upkeep;
 
 use crate::lock::{Lock, LockError};
@@ -31,7 +32,7 @@ use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
 use imgbuild_recipe::{
     EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockedDefaults, NodeFileError, Recipe,
-    RecipeErrors, RecipeOrigin, RecipeSource, resolved,
+    RecipeErrors, RecipeOrigin, RecipeSource, UnlockedLine, resolved,
 };
 use imgbuild_store::RootOwner;
 use lock_file::LockFile;
@@ -40,6 +41,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tempfile::TempDir;
+use unlocked::UnlockedEdits;
 
 /// An error loading a recipe, its lock or one of its local files.
 #[derive(Debug, thiserror::Error)]
@@ -62,7 +64,7 @@ pub enum ProjectError {
     #[error("the recipe {0} has no lock: its inputs are not pinned")]
     NoLock(String),
     #[error("{0}")]
-    Outdated(#[source] LockError),
+    Unlocked(#[source] UnlockedEdits),
     #[error("the recipe {0} is built into imgbuild, and so is its lock")]
     BuiltinLock(String),
     #[error(
@@ -110,9 +112,7 @@ impl Classified for ProjectError {
             Self::ReadLock(_) => Failure::Lock.into(),
             Self::NoLock(_) => Failure::Lock
                 .hint("run `imgbuild lock NAME`, and commit the lock together with the recipe"),
-            Self::Outdated(_) => {
-                Failure::Lock.hint("run `imgbuild lock NAME` to pin the inputs again")
-            }
+            Self::Unlocked(error) => error.class(),
             Self::BuiltinLock(name) => Failure::Lock.hint(format!(
                 "copy the recipe with `imgbuild init --from {name}`, then run this command again"
             )),
@@ -341,14 +341,38 @@ impl Project {
             .transpose()?)
     }
 
-    /// Returns the lock, which must exist and match the recipe.
-    pub fn matching_lock(&self) -> Result<Lock, ProjectError> {
+    /// Returns the lock for its keys and times, which do not depend on the recipe's packages.
+    pub fn existing_lock(&self) -> Result<Lock, ProjectError> {
         let lock = self.lock()?;
-        let lock = lock.ok_or_else(|| ProjectError::NoLock(self.name().to_owned()))?;
+        lock.ok_or_else(|| ProjectError::NoLock(self.name().to_owned()))
+    }
+
+    /// Returns the lock for a build. It must exist and match the recipe.
+    pub fn matching_lock(&self) -> Result<Lock, ProjectError> {
+        let lock = self.existing_lock()?;
         match lock.check(&self.recipe) {
             Ok(()) => Ok(lock),
-            Err(source) => Err(ProjectError::Outdated(source)),
+            Err(LockError::OtherRecipe(differences)) => {
+                Err(ProjectError::Unlocked(UnlockedEdits {
+                    recipe: self.file_name(),
+                    lines: self.source.locate_differences(differences),
+                }))
+            }
+            Err(error) => Err(error.into()),
         }
+    }
+
+    /// Returns the settings that the lock does not have. Errors in the lock itself count as none.
+    pub fn list_unlocked_lines(&self) -> Vec<UnlockedLine> {
+        match self.matching_lock() {
+            Err(ProjectError::Unlocked(edits)) => edits.lines,
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the recipe's file, and those that it extends or includes.
+    pub fn list_recipe_files(&self) -> Vec<String> {
+        self.source.list_files()
     }
 
     pub fn path(&self) -> Result<&Path, ProjectError> {

@@ -32,6 +32,11 @@ impl Project {
         Ok(sources)
     }
 
+    /// Reads the local files that can be read. A half-finished edit must not stop a command that builds nothing.
+    pub fn readable_sources(&self) -> RecipeFiles {
+        self.read_all_sources().files
+    }
+
     pub(crate) fn read_all_sources(&self) -> ReadSources {
         let recipe = &self.recipe;
         let uploads = recipe.snapshots.iter().filter_map(|it| it.upload.as_ref());

@@ -2,7 +2,7 @@
 
 use super::args::{DeployArgs, GlobalArgs, MemberArgs, NodesArgs, RenewArgs, UpgradeArgs};
 use super::missing_pins::{Pinning, pin_and_request};
-use super::request::{build_request, import_release};
+use super::request::{import_release, running_nodes_request};
 use super::{cache, stage};
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
@@ -27,6 +27,15 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
             events: &terminal.events(),
         };
         return deploy::run_keeping_ids(&source, args.options(), &consent, report);
+    }
+    if args.rollback {
+        let request = running_nodes_request(terminal, global, &args.nodes.name, &build)?;
+        let callbacks = DeployCallbacks {
+            record: &|| Ok(()),
+            consent: &consent,
+            report,
+        };
+        return deploy::run(&request, args.options(), callbacks);
     }
     let pinning = if args.dry_run {
         Pinning::Preview
@@ -100,7 +109,7 @@ pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs
     if args.change() == MemberChange::Remove {
         build.on_expiry = ExpiryPolicy::Warn;
     }
-    let request = build_request(terminal, global, &args.nodes.name, &build)?;
+    let request = running_nodes_request(terminal, global, &args.nodes.name, &build)?;
     let members = member::run(&request, args.change())?;
     let members: Vec<String> = members.iter().map(ToString::to_string).collect();
     terminal.print_summary(&format!("members: {}", members.join(", ")));

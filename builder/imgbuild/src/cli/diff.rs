@@ -12,7 +12,7 @@ use imgbuild_engine::preview::revision::Revision;
 use imgbuild_engine::project::Project;
 use imgbuild_operate::deploy::DeployEffect;
 use imgbuild_operate::diff::{
-    self, ClusterDiff, FileChange, FilePlace, FileState, NodeDiff, Pairing,
+    self, ClusterDiff, FileChange, FilePlace, FileState, NodeDiff, Pairing, UnlockedChanges,
 };
 
 /// The number of changed lines that are shown for each file, without `--all`.
@@ -27,19 +27,28 @@ pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) ->
         cache::resource_options(terminal, global)?,
         terminal.events(),
     );
-    let changes = if let Some(other) = &args.other {
-        let states = [Project::find(&args.name)?, load_project(terminal, other)?];
-        diff::compare(states, Pairing::ByNameOrOrder, &resources, &events)?
+    let rev = args.rev.as_deref().unwrap_or("HEAD");
+    let new = load_project(terminal, args.other.as_ref().unwrap_or(&args.name))?;
+    let (first, revision, pairing) = if args.other.is_some() {
+        (Project::find(&args.name)?, None, Pairing::ByNameOrOrder)
     } else {
-        let new = load_project(terminal, &args.name)?;
-        let old = Revision::check_out(&new, args.rev.as_deref().unwrap_or("HEAD"))?;
-        diff::compare(
-            [old.project.clone(), new],
-            Pairing::ByName,
-            &resources,
-            &events,
-        )?
+        let revision = Revision::check_out(&new, rev)?;
+        (new.clone(), Some(revision), Pairing::ByName)
     };
+    let old = revision.as_ref().map_or(&first, |old| &old.project);
+    // While staging tries an edit of a shared base, production has never been built from it.
+    let built = (!old.list_unlocked_lines().is_empty())
+        .then(|| Revision::find_matching(&first, rev, old))
+        .flatten();
+    if let Some(built) = &built {
+        events.note(format!(
+            "the old state is {} in {}, the last commit that matches its lock",
+            first.file_name(),
+            built.name
+        ));
+    }
+    let old = built.as_ref().map_or(old, |built| &built.project);
+    let changes = diff::compare([old.clone(), new], pairing, &resources, &events)?;
     terminal.print_result(format_diff(&changes, args.all).trim_start());
     terminal.print_json(&Message::Diff((&changes).into()));
     if args.exit_code && changes.differs() {
@@ -76,7 +85,10 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
         plan_text::format_packages(&node.packages, "old")
     });
     text += &section("changes on", &|node| list_changes(node, shows_all));
-    text += &section("a deploy to", &list_effects);
+    text += &match &diff.unlocked {
+        None => section("a deploy to", &list_effects),
+        Some(unlocked) => format_unlocked(unlocked),
+    };
     if !diff.differs() {
         text += "\nno changes";
     }
@@ -92,6 +104,27 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
         );
     }
     text
+}
+
+fn format_unlocked(unlocked: &UnlockedChanges) -> String {
+    let lines = unlocked.lines.iter();
+    let lines: String = lines
+        .map(|line| format!("\n  {}", Untrusted(line)))
+        .collect();
+    let missing = match &unlocked.obstacle {
+        None => "packages and the other shared layers, and the effect of a deploy".to_owned(),
+        Some(obstacle) => {
+            let reason = Untrusted(obstacle.lines().next().unwrap_or_default());
+            format!(
+                "the nodes' systems ({})",
+                reason.to_string().trim_end_matches(':')
+            )
+        }
+    };
+    format!(
+        "\n\nnot locked:{lines}\n\nnot compared: {missing}\n\
+         `imgbuild lock --dry-run` lists the packages; after `imgbuild lock`, this command shows everything"
+    )
 }
 
 fn list_effects(node: &NodeDiff) -> Vec<String> {

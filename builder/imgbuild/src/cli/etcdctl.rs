@@ -54,8 +54,9 @@ fn etcdctl_command(
     dir: &Path,
 ) -> Result<Command> {
     let events = terminal.events();
-    let project = Project::find(&args.cluster.name)?;
-    let lock = project.matching_lock()?;
+    let mut project = Project::find(&args.cluster.name)?;
+    let lock = project.existing_lock()?;
+    lock.inputs.revert_unlocked(&mut project.recipe);
     let resources = cache::resource_options(terminal, global)?;
     match host_etcd::etcdctl(&project.recipe, &lock, &resources, &events, dir) {
         Ok(program) => Ok(program),

@@ -70,7 +70,7 @@ fn expected_certificates(
     };
     let project = Project::find(name)?;
     let secret = read_project_secret(terminal, &project, &args.secret)?;
-    let keys = boot_keys::from_secret(&project, &project.matching_lock()?, &secret)?
+    let keys = boot_keys::from_secret(&project, &project.existing_lock()?, &secret)?
         .ok_or_else(boot_keys::not_configured_error)?;
     Ok(Some(BootCertificates {
         signing: keys.certificate().clone(),

@@ -47,6 +47,7 @@ mod status_report;
 mod status_text;
 mod status_watch;
 mod store;
+mod unlocked;
 mod updates;
 mod usage;
 
@@ -95,6 +96,7 @@ pub(crate) fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
+            let error = unlocked::add_way_around(error);
             if !error.is::<failure::ShownVerdict>() {
                 terminal.print_error(&error);
             }

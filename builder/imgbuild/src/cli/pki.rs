@@ -22,7 +22,7 @@ use std::path::Path;
 /// Runs `imgbuild pki`.
 pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     let project = Project::find(&args.name)?;
-    let lock = project.matching_lock()?;
+    let lock = project.existing_lock()?;
     let issuance = BuildTimes::of(&lock)?.issuance(&lock);
     if args.command.is_some()
         && let Some(given) = epoch::source_date_epoch()?

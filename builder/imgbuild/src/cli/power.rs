@@ -1,7 +1,7 @@
 //! `imgbuild reboot` and `imgbuild shutdown`.
 
 use super::args::{GlobalArgs, PowerArgs, RebootArgs, ShutdownArgs};
-use super::request::build_request;
+use super::request::running_nodes_request;
 use crate::failure::{PrintError, Result};
 use crate::messages::{Message, deploy::PoweredNodes};
 use crate::terminal::Terminal;
@@ -49,7 +49,7 @@ fn select_nodes(
     args: &PowerArgs,
 ) -> Result<BuildRequest> {
     let build = args.nodes.build_args(args.node.iter().cloned().collect());
-    build_request(
+    running_nodes_request(
         terminal,
         global,
         &args.nodes.name,

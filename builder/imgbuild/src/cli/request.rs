@@ -34,6 +34,21 @@ pub(super) fn build_request(
     )
 }
 
+/// Like [`build_request`], for a command that builds nothing, and so works with edits that are not locked.
+pub(super) fn running_nodes_request(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    name: &str,
+    args: &BuildArgs,
+) -> Result<BuildRequest> {
+    BuildRequest::for_running_nodes(
+        load_project(terminal, name)?,
+        &cache::resource_options(terminal, global)?,
+        &args.options(),
+        terminal.events(),
+    )
+}
+
 /// Imports the request's shared parts, if the arguments name a release.
 pub(super) fn import_release(request: &BuildRequest, args: &FromReleaseArgs) -> Result<()> {
     match args.from.as_ref().zip(args.key.as_ref()) {

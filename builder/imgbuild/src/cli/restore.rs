@@ -1,7 +1,7 @@
 //! `imgbuild restore`.
 
 use super::args::{GlobalArgs, RestoreArgs};
-use super::request::build_request;
+use super::request::running_nodes_request;
 use super::stage;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
@@ -19,7 +19,7 @@ use std::path::Path;
 
 pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreArgs) -> Result<()> {
     let build = args.nodes.build_args(Vec::new());
-    let request = build_request(terminal, global, &args.nodes.name, &build)?;
+    let request = running_nodes_request(terminal, global, &args.nodes.name, &build)?;
     let recipe = &request.project.recipe;
     check_members(recipe)?;
     if args.list {

@@ -72,7 +72,7 @@ impl<'a> Reporter<'a> {
             cluster,
             name: &args.name,
             global,
-            lock: project.matching_lock().ok(),
+            lock: project.existing_lock().ok(),
             out: args.out.clone().unwrap_or_else(|| project.out_path()),
             built: find_built_layers(global, &project).unwrap_or_default(),
             invocation: terminal.invocation().for_verdict(args.out.as_deref()),

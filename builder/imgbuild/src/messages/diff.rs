@@ -21,6 +21,9 @@ pub(crate) struct Diff {
     pub(crate) notable: Vec<String>,
     /// The inputs that cannot be read in both states.
     pub(crate) not_compared: Vec<String>,
+    /// The settings that are not locked. If there are any, `nodes` may be empty, and covers only the node layers:
+    /// a deploy may do more than it shows.
+    pub(crate) unlocked: Vec<String>,
 }
 
 /// The differences on one node.
@@ -103,6 +106,9 @@ impl From<&diff::ClusterDiff> for Diff {
             removed_nodes: diff.removed_nodes.clone(),
             notable: diff.notable.clone(),
             not_compared: diff.not_compared.iter().cloned().collect(),
+            unlocked: (diff.unlocked.iter())
+                .flat_map(|unlocked| unlocked.lines.clone())
+                .collect(),
         }
     }
 }

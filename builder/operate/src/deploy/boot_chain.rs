@@ -34,7 +34,8 @@ pub(super) fn check(
     has: &Protection,
     change: SignerChange,
 ) -> Result<(), AnyError> {
-    check_kind(system, has)?;
+    let is_signed = system.boot_keys.is_some();
+    check_kind(system.node.as_str(), system.encrypt, is_signed, has)?;
     if change == SignerChange::Allow
         || system.boot_keys.as_ref().map(|keys| keys.signer()) == has.signer
     {

@@ -1,9 +1,11 @@
 //! Compares two states of a cluster, without its nodes or its secret.
 
 mod files;
+mod unlocked;
 
 pub use crate::deploy::prediction::DeployPrediction;
 pub use files::{FileChange, FilePlace, FileState};
+pub use unlocked::UnlockedChanges;
 
 use crate::deploy::packages::diff_versions;
 use crate::deploy::prediction::{BuiltSystem, predict};
@@ -29,6 +31,8 @@ pub struct ClusterDiff {
     pub notable: Vec<String>,
     /// Inputs that are missing from at least one state.
     pub not_compared: BTreeSet<String>,
+    /// Present if a state does not match its lock. Then at most the node layers are compared.
+    pub unlocked: Option<UnlockedChanges>,
 }
 
 #[derive(Debug)]
@@ -44,9 +48,31 @@ pub struct NodeDiff {
 }
 
 impl ClusterDiff {
+    fn of_node_names(
+        recipes: [&Recipe; 2],
+        pairs: &[[&Node; 2]],
+        not_compared: BTreeSet<String>,
+    ) -> Self {
+        let list_unpaired = |side: usize| {
+            let nodes = recipes[side].nodes.iter();
+            let unpaired =
+                nodes.filter(|node| pairs.iter().all(|pair| pair[side].name != node.name));
+            unpaired.map(|node| node.name.to_string()).collect()
+        };
+        Self {
+            nodes: Vec::new(),
+            removed_nodes: list_unpaired(0),
+            added_nodes: list_unpaired(1),
+            notable: Vec::new(),
+            not_compared,
+            unlocked: None,
+        }
+    }
+
     pub fn differs(&self) -> bool {
         let lists = [&self.added_nodes, &self.removed_nodes, &self.notable];
         lists.iter().any(|list| !list.is_empty())
+            || self.unlocked.is_some()
             || self.nodes.iter().any(|node| !node.files.is_empty())
     }
 }
@@ -66,26 +92,49 @@ pub fn compare(
     events: &Events,
 ) -> Result<ClusterDiff, AnyError> {
     let not_compared = &list_unreadable(&old) | &list_unreadable(&new);
+    if let Some(unlocked) = UnlockedChanges::find([&old, &new]) {
+        let pairs = pair_nodes(&old.recipe, &new.recipe, pairing);
+        let mut diff = ClusterDiff::of_node_names([&old.recipe, &new.recipe], &pairs, not_compared);
+        let obstacle = compare_node_layers([old, new], &mut diff, resources, events).err();
+        diff.unlocked = Some(UnlockedChanges {
+            obstacle: obstacle.map(|error| format!("{error:#}")),
+            ..unlocked
+        });
+        return Ok(diff);
+    }
     // The new state comes first, because it puts own packages that are not in git into the store.
     let new = PreviewRequest::new(new, &not_compared, resources, events.clone())?;
     let old = PreviewRequest::new(old, &not_compared, resources, events.clone())
         .map_err(|error| error.while_doing("reading the old state"))?;
     let (before, after) = (&old.request.project.recipe, &new.request.project.recipe);
     let pairs = pair_nodes(before, after, pairing);
-    let list_unpaired = |recipe: &Recipe, side: usize| {
-        let unpaired = recipe
-            .nodes
-            .iter()
-            .filter(|node| pairs.iter().all(|pair| pair[side].name != node.name));
-        unpaired.map(|node| node.name.to_string()).collect()
-    };
     Ok(ClusterDiff {
         nodes: compare_nodes([&old.realise()?, &new.realise()?], &pairs)?,
-        removed_nodes: list_unpaired(before, 0),
-        added_nodes: list_unpaired(after, 1),
         notable: compare_keys(&old, &new),
-        not_compared,
+        ..ClusterDiff::of_node_names([before, after], &pairs, not_compared)
     })
+}
+
+/// Composes the node layers of both states on the shared layers of the old one. That fails if the new files or
+/// units need a package that is not locked.
+fn compare_node_layers(
+    [old, new]: [Project; 2],
+    diff: &mut ClusterDiff,
+    resources: &ResourceOptions,
+    events: &Events,
+) -> Result<(), AnyError> {
+    let skipped = &diff.not_compared;
+    let new = PreviewRequest::for_node_layers(new, skipped, resources, events.clone())?;
+    let old = PreviewRequest::new(old, skipped, resources, events.clone())?;
+    diff.notable = compare_keys(&old, &new);
+    let (before, after) = (&old.request.project.recipe, &new.request.project.recipe);
+    let pairs = pair_nodes(before, after, Pairing::ByName);
+    let built = old.realise()?;
+    diff.nodes = compare_nodes([&built, &built.with_node_layers_of(&new)], &pairs)?;
+    for node in &mut diff.nodes {
+        node.packages.clear();
+    }
+    Ok(())
 }
 
 fn pair_nodes<'a>(old: &'a Recipe, new: &'a Recipe, pairing: Pairing) -> Vec<[&'a Node; 2]> {

@@ -1,7 +1,10 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::machines;
-use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite};
+use crate::resolved::{
+    BaseSpec, Board, ClusterRole, Encryption, EtcdSource, EtcdSourceKind, Firmware, Machine,
+    Recipe, RunMode, SecureBoot, Suite,
+};
 use imgbuild_base::credentials;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -185,6 +188,52 @@ impl LockInputs {
         }
         inputs.extend(machines::lock_inputs(recipe));
         Self(inputs).without_credentials()
+    }
+
+    /// Takes back the unlocked edits that matter to commands for running nodes: etcd's binaries and run
+    /// mode, and new protection. No node can have them, since nothing is built without its lock.
+    pub fn revert_unlocked(&self, recipe: &mut Recipe) {
+        if self.get("image.secure_boot").is_none() {
+            recipe.image.secure_boot = SecureBoot::Debian;
+        }
+        let had_pods = self.get("etcd.run").is_some();
+        let has_new_mode = had_pods != recipe.all_nodes().any_static_pod();
+        for node in &mut recipe.nodes {
+            if self.get("image.encrypt").is_none() {
+                node.image.encrypt = Encryption::No;
+            }
+            let source = self.find_etcd_source(node.name.as_str());
+            match &mut node.part {
+                ClusterRole::Member(member) => {
+                    member.etcd.source = source.unwrap_or(member.etcd.source);
+                    member.etcd.run = match (has_new_mode, had_pods) {
+                        (false, _) => member.etcd.run,
+                        (true, true) => RunMode::StaticPod,
+                        (true, false) => RunMode::Service,
+                    };
+                }
+                ClusterRole::Client { etcd } => etcd.source = source.unwrap_or(etcd.source),
+                ClusterRole::None {} => {}
+            }
+        }
+    }
+
+    fn find_etcd_source(&self, node: &str) -> Option<EtcdSource> {
+        let read = |of: &str| {
+            let name = self.get(&format!("{of}etcd.source"))?;
+            let version = || self.get(&format!("{of}etcd.version"))?.parse().ok();
+            let mut kinds = EtcdSourceKind::ALL.into_iter();
+            Some(match kinds.find(|kind| kind.as_str() == name)? {
+                EtcdSourceKind::Release => EtcdSource::Release {
+                    version: version()?,
+                },
+                EtcdSourceKind::Build => EtcdSource::Build {
+                    version: version()?,
+                },
+                EtcdSourceKind::Debian => EtcdSource::Debian,
+            })
+        };
+        read(&format!("node.{node}.")).or_else(|| read(""))
     }
 
     /// Removes the credentials from the URLs of repositories and downloads.

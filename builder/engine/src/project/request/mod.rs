@@ -109,7 +109,8 @@ pub struct BuildRequest {
     pub out: PathBuf,
     /// Local files referenced by the recipe.
     sources: RecipeFiles,
-    local: LocalContent,
+    /// Only a request whose lock matches the recipe has it, and only with it can a build be planned.
+    local: Option<LocalContent>,
     secret: SecretFile,
     /// Whether to accept a secret other than the one used for earlier builds.
     pub new_secret: bool,
@@ -121,31 +122,56 @@ pub struct BuildRequest {
 impl BuildRequest {
     /// Resolves all options, without building or writing anything.
     pub fn new(
+        project: Project,
+        resources: &ResourceOptions,
+        options: &BuildOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
+        require_full_recipe(&project)?;
+        let lock = project.matching_lock()?;
+        let mut request = Self::with_lock(project, lock, resources, options, events)?;
+        let project = &request.project;
+        let formats = match &options.formats[..] {
+            [] => &project.recipe.image.formats[..],
+            given => given,
+        };
+        let (nodes, base_url) = (request.nodes(), options.base_url.as_ref());
+        request.formats = formats::with_dependencies(formats, &project.recipe, &nodes, base_url)?;
+        formats::check_subnet(&request.formats, &project.recipe)?;
+        own_packages::add_to_store(project, &request.lock, &request.resources)?;
+        request.sources = project.sources()?;
+        check_private_files(project, &request.sources, &request.events)?;
+        request.local = Some(local_content::read(project)?);
+        Ok(request)
+    }
+
+    /// Creates a request for a command that builds nothing. It takes keys, times and the version of etcd from
+    /// the lock, which need not match the recipe, and cannot be [planned](Self::plan).
+    pub fn for_running_nodes(
         mut project: Project,
         resources: &ResourceOptions,
         options: &BuildOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
         require_full_recipe(&project)?;
+        let lock = project.existing_lock()?;
+        lock.inputs.revert_unlocked(&mut project.recipe);
+        let sources = project.readable_sources();
+        Ok(Self::with_lock(project, lock, resources, options, events)?.with_sources(sources))
+    }
+
+    /// Resolves the options that do not depend on the lock's packages or the recipe's files.
+    fn with_lock(
+        mut project: Project,
+        lock: Lock,
+        resources: &ResourceOptions,
+        options: &BuildOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
         project.private_files.clone_from(&resources.private_files);
-        let lock = project.matching_lock()?;
         lock.ids.apply(&mut project.recipe);
         let wanted = node_indices(&project.recipe, &options.nodes)?;
-        let image = &project.recipe.image;
-        let formats = match &options.formats[..] {
-            [] => &image.formats[..],
-            given => given,
-        };
-        let nodes: Vec<&Node> = wanted.iter().map(|&at| &project.recipe.nodes[at]).collect();
-        let formats = formats::with_dependencies(
-            formats,
-            &project.recipe,
-            &nodes,
-            options.base_url.as_ref(),
-        )?;
-        formats::check_subnet(&formats, &project.recipe)?;
         let resources = Resources::for_lock(resources, &project.recipe, &lock, &events)?;
-        own_packages::add_to_store(&project, &lock, &resources)?;
         let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, &events)?;
         let own_authority = authority::check(&project, &options.authority, times.certificates)?;
         let expiry = CertificateExpiry::new(&project, times.certificates, own_authority);
@@ -157,13 +183,11 @@ impl BuildRequest {
             .names
             .clone()
             .or_else(|| output::recorded_template(&out));
-        let sources = project.sources()?;
-        check_private_files(&project, &sources, &events)?;
         Ok(Self {
             times,
             expiry,
-            sources,
-            local: local_content::read(&project)?,
+            sources: RecipeFiles::default(),
+            local: None,
             out,
             names: OutputNames::new(template.unwrap_or_default(), &project.recipe, &lock)?,
             secret: SecretFile::for_project(&options.secret, &project),
@@ -171,7 +195,7 @@ impl BuildRequest {
             authority: options.authority.clone(),
             wanted,
             names_nodes: !options.nodes.is_empty(),
-            formats,
+            formats: BTreeSet::new(),
             base_url: options.base_url.clone(),
             resources,
             events,
@@ -229,14 +253,26 @@ impl BuildRequest {
         events: Events,
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
+        let mut request = Self::without_inputs(project, lock, resources, events)?;
+        own_packages::add_to_store(&request.project, &request.lock, &request.resources)?;
+        request.local = Some(local);
+        Ok(request)
+    }
+
+    /// Creates a request that reads no private file, and cannot be planned. `lock` need not match the recipe.
+    pub(crate) fn without_inputs(
+        project: Project,
+        lock: Lock,
+        resources: &ResourceOptions,
+        events: Events,
+    ) -> Result<Self, AnyError> {
         let resources = Resources::for_lock(resources, &project.recipe, &lock, &events)?;
-        own_packages::add_to_store(&project, &lock, &resources)?;
         let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, &events)?;
         Ok(Self {
             times,
             expiry: CertificateExpiry::new(&project, times.certificates, None),
             sources: RecipeFiles::default(),
-            local,
+            local: None,
             out: project.out_path(),
             names: OutputNames::new(NameTemplate::default(), &project.recipe, &lock)?,
             secret: SecretFile::for_project(&SecretOptions::default(), &project),
@@ -377,6 +413,10 @@ impl BuildRequest {
         boot_keys::from_secret(&self.project, &self.lock, secret)
     }
 
+    fn local_content(&self) -> Result<&LocalContent, PlanError> {
+        self.local.as_ref().ok_or(PlanError::NotForBuilding)
+    }
+
     /// Plans the build.
     pub fn plan(&self) -> Result<BuildPlan, PlanError> {
         BuildPlan::new(&PlanInput {
@@ -387,7 +427,7 @@ impl BuildRequest {
             nodes: &self.nodes(),
             formats: &self.formats,
             sources: &self.sources,
-            local: &self.local,
+            local: self.local_content()?,
             owner: &self.project.root_owner(),
         })
     }

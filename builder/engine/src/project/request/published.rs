@@ -80,7 +80,7 @@ impl BuildRequest {
             nodes: &Vec::from_iter(&recipe.nodes),
             formats: &self.formats,
             sources: &self.sources,
-            local: &self.local,
+            local: self.local_content()?,
             owner: &self.project.root_owner(),
         })?)
     }

@@ -17,7 +17,7 @@ pub fn pin_secret(
     file: &SecretFile,
     events: &Events,
 ) -> Result<ClusterSecret, AnyError> {
-    let (old, writer) = (project.matching_lock()?, project.lock_writer()?);
+    let (old, writer) = (project.existing_lock()?, project.lock_writer()?);
     let secret = file.read_any(None, events)?;
     check_secret(&secret, file.path(), &old)?;
     if is_unrelated(&secret, &old) && old.former_secrets.iter().any(FormerSecret::has_secret) {
