@@ -33,7 +33,7 @@ TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-compiler dnsmasq-base docker-registry efitools iucode-tool libarchive-tools libvirt-clients mmdebstrap nginx-light \
 	osslsigncode prometheus python3-pip sbsigntool skopeo swtpm swtpm-tools virtinst xorriso zip
 # And `make test-long` these.
-LONG_PACKAGES = buildah containernetworking-plugins iptables libvirt-daemon podman postgresql-client qemu-user qemu-user-static runc \
+LONG_PACKAGES = buildah containernetworking-plugins faketime iptables libvirt-daemon podman postgresql-client qemu-user qemu-user-static runc \
 	slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 

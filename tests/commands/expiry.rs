@@ -175,6 +175,49 @@ fn commands_that_put_certificates_on_nodes_refuse_expired_ones() {
 }
 
 #[test]
+fn lock_from_the_future_is_treated_like_an_expired_one() {
+    let home = Small::new();
+    let (lock, epoch) = (home.join("home.lock"), now() + 30 * DAY);
+    set_epoch(&lock, epoch);
+    let fault = format!("not valid before {}", day(epoch - DAY));
+    let printed = must(&mut home.build());
+    assert!(!printed.contains("next:"), "{printed}");
+    assert_says(printed.lines().last().unwrap(), &[&fault, "--renew"]);
+    assert_says(&must(&mut home.imgbuild(&["pki", "home.toml"])), &[&fault]);
+    let warning = run(&mut home.imgbuild(&["check", "home.toml"])).stderr;
+    assert_says(&String::from_utf8(warning).unwrap(), &[&fault]);
+    for line in ["deploy home.toml", "flash home.toml etcd-0 card.img --yes"] {
+        let error = must_fail(&mut home.imgbuild(&Vec::from_iter(line.split(' '))), 4);
+        assert_says(&error, &[&fault, "if this clock is right"]);
+    }
+
+    must(&mut home.imgbuild(&["lock", "home.toml", "--renew", "--offline"]));
+    let renewed: toml::Table = read(&lock).parse().unwrap();
+    assert!(renewed["epoch"].as_integer().unwrap().unsigned_abs() <= now());
+    assert_says(&must(&mut home.build()), &["next:"]);
+    let mut openssl = Command::new("openssl");
+    openssl.current_dir(home.join("images/home/admin"));
+    must(openssl.args(["verify", "-CAfile", "ca.crt", "client.crt"]));
+}
+
+#[test]
+fn image_from_the_future_is_not_flashed() {
+    let dir = scratch();
+    let recipe = small_copy(dir.path(), "vm-1node");
+    set_epoch(&recipe.with_extension("lock"), now() + 30 * DAY);
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let mut flash = imgbuild();
+    flash.args(["flash", "--yes", "--image"]);
+    flash
+        .arg(out.join("etcd-0.img"))
+        .arg(dir.path().join("card.img"));
+    assert_says(
+        &must_fail(&mut flash, 4),
+        &["not valid before", "--allow-expired"],
+    );
+}
+
+#[test]
 fn expired_image_is_reproducible_and_flashed_only_on_request() {
     let dir = scratch();
     let recipe = small_copy(dir.path(), "vm-1node");

@@ -7,7 +7,6 @@ use crate::signatures::DiskSignatures;
 use imgbuild_base::{
     AnyError, Arch, ByteSize, Digest, Epoch, EtcdNote, Failure, Tree, TreePath, quoted, with_causes,
 };
-use imgbuild_cluster::CERTIFICATES_UNTIL;
 use imgbuild_cluster::identity::NODE_IDENTITY;
 use imgbuild_formats::boot_partition::{LAYERS, is_node_layer};
 use imgbuild_formats::source::Source;
@@ -298,13 +297,12 @@ impl Inspection {
     }
 }
 
-/// Returns the expiry in the topmost layer, which is the node's own or one of renewed certificates.
-pub(crate) fn read_expiry<S: Source>(disk: &OpenedDisk<S>) -> Option<Epoch> {
+/// Returns the time in a `file` of the topmost layer, which is the node's own or one of renewed certificates.
+pub(crate) fn read_time<S: Source>(disk: &OpenedDisk<S>, file: &str) -> Option<Epoch> {
     let layer = disk.layers().into_iter().last()?;
-    let wanted =
-        |path: &TreePath, size| path.as_str() == CERTIFICATES_UNTIL && size <= MAX_FILE_SIZE;
+    let wanted = |path: &TreePath, size| path.as_str() == file && size <= MAX_FILE_SIZE;
     let tree = squashfs::read_where(&disk.file_source(layer.content), &LIMITS, wanted).ok()?;
-    let text = std::str::from_utf8(tree.file(CERTIFICATES_UNTIL)?).ok()?;
+    let text = std::str::from_utf8(tree.file(file)?).ok()?;
     text.trim().parse().ok().map(Epoch::from_u32)
 }
 

@@ -2,9 +2,11 @@
 
 pub use crate::api::Credentials;
 
+use crate::loaded_ca::KnownCas;
 use crate::node::{Logins, SshKeys};
 use imgbuild_base::{AnyError, Events};
 use imgbuild_cluster::{ComposeNodeError, Composer, Issuance, RecipeFiles, sshd};
+use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority::{self, AuthorityFiles};
 use imgbuild_engine::project::epoch::BuildTimes;
@@ -13,15 +15,21 @@ use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_pki::{Certificate, ClusterSecret};
 use std::path::Path;
 
+/// The means to query a cluster's nodes.
+pub struct NodeKeys {
+    pub ssh: SshKeys,
+    pub cas: KnownCas,
+}
+
 impl Credentials {
-    /// Derives the credentials from the cluster secret or the user's CA, and the ssh keys if the
-    /// recipe allows deploys. Also returns that secret. Writes nothing.
+    /// Derives the credentials from the cluster secret or the user's CA, and the means to query the
+    /// nodes if the recipe allows deploys. Also returns that secret. Writes nothing.
     pub fn derive(
         project: &Project,
         secret: &SecretOptions,
         authority: &AuthorityFiles,
         events: &Events,
-    ) -> Result<(Self, Option<SshKeys>, ClusterSecret), AnyError> {
+    ) -> Result<(Self, Option<NodeKeys>, ClusterSecret), AnyError> {
         let hint = "it is needed for the administrator's certificate; on machines that must not have it, pass a \
                     copy of a build's admin/ directory with --admin DIR";
         let out = project.out_path();
@@ -29,11 +37,11 @@ impl Credentials {
         let composer = cluster.composer(authority)?;
         let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
         let keys = can_change.then(|| cluster.ssh_keys(&out));
-        Ok((
-            Self::of(&composer)?,
-            keys.transpose()?,
-            cluster.secret.clone(),
-        ))
+        let keys = keys.transpose()?.map(|ssh| NodeKeys {
+            ssh,
+            cas: KnownCas::new(&project.recipe, &cluster.lock, &cluster.secret, cluster.issuance, &composer),
+        });
+        Ok((Self::of(&composer)?, keys, cluster.secret.clone()))
     }
 
     /// Issues the administrator's credentials.
@@ -51,6 +59,7 @@ impl Credentials {
 /// The inputs from which a running cluster's keys are derived.
 pub(crate) struct ClusterKeys<'a> {
     project: &'a Project,
+    lock: Lock,
     secret: ClusterSecret,
     issuance: Issuance,
     sources: RecipeFiles,
@@ -82,6 +91,7 @@ impl<'a> ClusterKeys<'a> {
             project,
             secret,
             issuance: times.issuance(&lock),
+            lock,
             sources,
         })
     }

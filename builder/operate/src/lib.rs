@@ -18,6 +18,7 @@
 //! - [`api`] queries one member over mutual TLS, [`survey`] queries all of them in parallel, and
 //!   [`diagnosis`] establishes that they are one cluster with the same data that accepts writes.
 //! - [`advice`] derives problems and their remedies, and [`status`] adds those that need the recipe.
+//! - [`loaded_ca`] finds out how long the CA certificates in the memory of a member's etcd are valid.
 //! - [`running_etcd`] finds where the nodes differ from a recipe that has not been deployed.
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
@@ -50,6 +51,7 @@ pub mod interrupted_restore;
 mod join_layer;
 mod kept_files;
 mod leadership;
+pub mod loaded_ca;
 pub mod maintenance_lock;
 pub mod member;
 mod membership;

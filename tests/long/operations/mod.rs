@@ -14,6 +14,7 @@ mod founding;
 mod growth;
 mod last_disk;
 mod leak;
+mod loaded_ca;
 mod members;
 mod moving;
 mod new_secret;

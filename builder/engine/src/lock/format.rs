@@ -2,6 +2,7 @@
 
 use super::content::ContentLock;
 use super::error::LockError;
+use super::future::is_in_future;
 use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
@@ -290,13 +291,19 @@ impl Lock {
     }
 
     /// Returns the lock with certificates valid from `now`. Everything except the node layers stays
-    /// bit-for-bit identical.
+    /// bit-for-bit identical, unless the lock itself is from the future. It then gets the time `now`, too,
+    /// because nodes would take all later locks and releases for older ones.
     pub fn renewed(self, now: Epoch) -> Self {
+        let correct = |time| if is_in_future(time, now) { now } else { time };
+        let (epoch, updated) = (correct(self.epoch), correct(self.packages_updated()));
+        let before = self.replaced_certificates_start(now);
         Self {
-            certificates_before: self.replaced_certificates_start(now),
-            certificates: (now != self.epoch).then_some(now),
+            epoch,
+            certificates_before: before.filter(|before| !is_in_future(*before, now)),
+            certificates: (now != epoch).then_some(now),
             ..self
         }
+        .with_packages_updated(updated)
     }
 
     /// Forgets the earlier certificates at the end of a CA rotation, which has revoked them. Those from

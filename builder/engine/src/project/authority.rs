@@ -5,7 +5,7 @@ use crate::output::permissions::quote_operand;
 use crate::project::Project;
 use imgbuild_base::{AnyError, Epoch, Failure, input};
 use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
-use imgbuild_pki::{Authority, Certificate, ClusterSecret};
+use imgbuild_pki::{Authority, Certificate, ClusterSecret, Validity};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::foreign::{PemExtractionHint, pem_extraction_hint};
 use imgbuild_recipe::resolved::{KeyKind, PkiAuthority, SecretKind, SecretSource};
@@ -57,12 +57,12 @@ fn missing_file_error(what: &str, option: &str) -> AnyError {
 
 /// Checks that a user-supplied CA can sign everything the cluster needs at `epoch`, if its files
 /// are on this machine. This depends only on names and validity periods, so no secret is needed.
-/// Returns the end of that CA's validity.
+/// Returns that CA's validity.
 pub fn check(
     project: &Project,
     given: &AuthorityFiles,
     epoch: Epoch,
-) -> Result<Option<Epoch>, AnyError> {
+) -> Result<Option<Validity>, AnyError> {
     let files = locate_user_ca(project, given).ok().flatten();
     if !files.is_some_and(|files| files.cert.exists() && files.key.exists()) {
         return Ok(None);
@@ -75,8 +75,7 @@ pub fn check(
     for node in &project.recipe.nodes {
         composer.certificate_tree(node)?;
     }
-    let validity = composer.authority().certificate().validity();
-    Ok(Some(validity.not_after()))
+    Ok(Some(composer.authority().certificate().validity()))
 }
 
 /// Switches all keys but the CA's to P-256. RSA keys take seconds each to generate, and the key type makes

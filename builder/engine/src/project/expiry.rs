@@ -1,18 +1,21 @@
-//! Keeps expired certificates away from nodes.
+//! Keeps certificates away from nodes if they have expired, or are not valid yet.
 //!
-//! A lock builds the same bytes at any time, so its certificates eventually come out expired. Every
-//! request is checked here, and only commands that ask for it go on with such certificates.
+//! A lock builds the same bytes at any time, so its certificates eventually come out expired. If a clock
+//! that was ahead has written it, they are from the future. Every request is checked here, and only
+//! commands that ask for it go on with such certificates.
 
+use crate::lock::first_valid_time;
 use crate::project::Project;
 use crate::project::epoch::shortest_validity_days;
 use crate::project::upkeep::MaintenanceHints;
 use imgbuild_base::{AnyError, DAY, Epoch, Failure, counted, date};
+use imgbuild_pki::Validity;
 use imgbuild_recipe::Recipe;
 
 /// Warn about certificates that expire within this many days.
 const WARNING_DAYS: u64 = 30;
 
-/// How a request treats expired certificates.
+/// How a request treats certificates that have expired, or are not valid yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ExpiryPolicy {
     #[default]
@@ -23,27 +26,31 @@ pub enum ExpiryPolicy {
     Warn,
 }
 
-/// The end of a lock's certificates.
+/// The validity of a lock's certificates.
 #[derive(Clone, Debug)]
 pub struct CertificateExpiry {
+    /// When the certificates become valid.
+    start: Epoch,
     /// When the first certificate expires.
     pub first: Epoch,
     /// When the first one expires that nodes hold, or that imgbuild needs to reach them.
-    pub on_nodes: Epoch,
-    /// When the CA expires, if the user brings it. No renewal leads past that.
-    own_authority: Option<Epoch>,
+    on_nodes: Epoch,
+    /// The validity of the CA, if the user brings it. No renewal leads outside of that.
+    own_authority: Option<Validity>,
     pub upkeep: MaintenanceHints,
 }
 
 impl CertificateExpiry {
-    /// `from` is the start of the certificates' validity.
-    pub(crate) fn new(project: &Project, from: Epoch, own_authority: Option<Epoch>) -> Self {
+    /// `from` is the time at which the certificates are issued.
+    pub(crate) fn new(project: &Project, from: Epoch, own_authority: Option<Validity>) -> Self {
+        let start = first_valid_time(from);
         let end = |days: u32| {
             let end = Epoch::try_from(from.seconds() + u64::from(days) * DAY);
             let end = end.unwrap_or(Epoch::from_u32(u32::MAX));
-            own_authority.map_or(end, |authority| end.min(authority))
+            own_authority.map_or(end, |authority| end.min(authority.not_after()))
         };
         Self {
+            start: own_authority.map_or(start, |authority| start.max(authority.not_before())),
             first: end(shortest_validity_days(&project.recipe)),
             on_nodes: end(shortest_node_validity(&project.recipe)),
             own_authority,
@@ -51,21 +58,40 @@ impl CertificateExpiry {
         }
     }
 
-    /// Returns a warning if a certificate has expired at `now` or is about to.
+    /// Whether the certificates that nodes hold are valid at `now`.
+    pub fn is_valid_on_nodes(&self, now: Epoch) -> bool {
+        (self.start..self.on_nodes).contains(&now)
+    }
+
+    /// Returns `expired on DATE` or `are not valid before DATE`, if that applies to any certificate.
+    pub fn describe_invalid(&self, now: Epoch) -> Option<String> {
+        self.describe_outside(now, self.first)
+    }
+
+    fn describe_outside(&self, now: Epoch, end: Epoch) -> Option<String> {
+        if now < self.start {
+            Some(format!("are not valid before {}", date(self.start)))
+        } else {
+            (end <= now).then(|| format!("expired on {}", date(end)))
+        }
+    }
+
+    /// Returns a warning if a certificate is not valid at `now`, or is about to expire.
     ///
     /// # Errors
-    /// Fails if nodes would get an expired certificate, and `policy` refuses that.
+    /// Fails if nodes would get a certificate that is not valid, and `policy` refuses that.
     pub(crate) fn check(
         &self,
         now: Epoch,
         policy: ExpiryPolicy,
     ) -> Result<Option<String>, AnyError> {
-        if self.on_nodes <= now && policy != ExpiryPolicy::Warn {
+        if let Some(fault) = self.describe_outside(now, self.on_nodes)
+            && policy != ExpiryPolicy::Warn
+        {
             let error = Failure::Lock.error(format!(
-                "the lock's certificates expired on {}, by this machine's clock",
-                date(self.on_nodes)
+                "the lock's certificates {fault}, by this machine's clock"
             ));
-            let mut hint = self.remedy();
+            let mut hint = self.remedy(now);
             if self.upkeep.builtin.is_none() {
                 hint.push_str(". If they were renewed in a different checkout, use its lock");
             }
@@ -74,31 +100,32 @@ impl CertificateExpiry {
             }
             return Err(error.hint(hint));
         }
-        let (when, left) = (
-            date(self.first),
-            self.first.seconds().saturating_sub(now.seconds()),
-        );
-        let what = match left {
-            0 => format!("expired on {when}"),
-            _ if left <= WARNING_DAYS * DAY => {
-                format!("expire on {when}, in {}", counted(left / DAY, "day"))
+        let left = self.first.seconds().saturating_sub(now.seconds());
+        let what = match self.describe_invalid(now) {
+            Some(fault) => fault,
+            None if left <= WARNING_DAYS * DAY => {
+                let days = counted(left / DAY, "day");
+                format!("expire on {}, in {days}", date(self.first))
             }
-            _ => return Ok(None),
+            None => return Ok(None),
         };
         Ok(Some(format!(
             "certificates in these images {what}, by this machine's clock: {}",
-            self.remedy()
+            self.remedy(now)
         )))
     }
 
     /// Returns the instruction that renews the certificates.
-    pub fn remedy(&self) -> String {
-        let renew = self.upkeep.renew_hint();
-        if self.own_authority == Some(self.first) {
-            format!("renew your own CA, which limits them, and {renew}")
-        } else {
-            renew
+    pub fn remedy(&self, now: Epoch) -> String {
+        let mut remedy = self.upkeep.renew_hint();
+        let is_limit = |ca: Validity| now < ca.not_before() || ca.not_after() == self.first;
+        if self.own_authority.is_some_and(is_limit) {
+            remedy.insert_str(0, "renew your own CA, which limits them, and ");
         }
+        if now < self.start {
+            remedy.insert_str(0, "if this clock is right, ");
+        }
+        remedy
     }
 }
 
@@ -119,7 +146,7 @@ mod tests {
         Epoch::from_u32(1_790_000_000 + number * 86_400)
     }
 
-    fn expiry(pki: &str, own_authority: Option<Epoch>) -> CertificateExpiry {
+    fn expiry(pki: &str, own_authority: Option<Validity>) -> CertificateExpiry {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("home.toml");
         let text = format!(
@@ -153,8 +180,16 @@ mod tests {
 
     #[test]
     fn own_ca_limits_the_certificates_and_their_renewal() {
-        let expiry = expiry("", Some(day(100)));
+        let expiry = expiry("", Validity::starting(day(0), 100).ok());
         assert!(expiry.check(day(101), ExpiryPolicy::Refuse).is_err());
-        assert!(expiry.remedy().starts_with("renew your own CA"));
+        assert!(expiry.remedy(day(101)).starts_with("renew your own CA"));
+    }
+
+    #[test]
+    fn certificates_are_not_valid_before_their_own_ca() {
+        let expiry = expiry("", Validity::starting(day(10), 7300).ok());
+        assert!(expiry.check(day(8), ExpiryPolicy::Refuse).is_err());
+        assert!(expiry.remedy(day(8)).contains("renew your own CA"));
+        assert_eq!(expiry.check(day(9), ExpiryPolicy::Refuse).unwrap(), None);
     }
 }

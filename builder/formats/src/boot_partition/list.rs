@@ -15,6 +15,8 @@ pub const RELEASE_LINE: &str = "release";
 pub const DEPLOY_LINE: &str = "deploy";
 /// The first word of the line that lists the credentials that deploys have taken away from the node.
 pub const REVOKED_LINE: &str = "revoked";
+/// The first word of the line with the period in which the CA certificates of the running etcd are valid.
+pub const LOADED_CA_LINE: &str = "loaded-ca";
 
 /// The purpose of a file in a generation. Lists are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,6 +89,8 @@ pub struct GenerationList {
     pub deploy: Option<String>,
     /// The rest of the `revoked` line.
     pub revoked: Option<String>,
+    /// The rest of the `loaded-ca` line.
+    pub loaded_ca: Option<String>,
 }
 
 impl GenerationList {
@@ -111,6 +115,8 @@ impl GenerationList {
                 list.deploy = Some(rest.to_owned());
             } else if kind == REVOKED_LINE {
                 list.revoked = Some(rest.to_owned());
+            } else if kind == LOADED_CA_LINE {
+                list.loaded_ca = Some(rest.to_owned());
             }
         }
         Some(list)
@@ -149,6 +155,9 @@ impl fmt::Display for GenerationList {
         if let Some(revoked) = &self.revoked {
             lines.push(format!("{REVOKED_LINE} {revoked}\n"));
         }
+        if let Some(period) = &self.loaded_ca {
+            lines.push(format!("{LOADED_CA_LINE} {period}\n"));
+        }
         let body = lines.concat();
         writeln!(f, "{body}end {}", Digest::of(body.as_bytes()))
     }
@@ -168,6 +177,7 @@ mod tests {
             release: Some("3f2 -".to_owned()),
             deploy: Some("9c1".to_owned()),
             revoked: Some("1-ab,1-cd".to_owned()),
+            loaded_ca: Some("5 9".to_owned()),
         }
     }
 
@@ -176,7 +186,7 @@ mod tests {
         let (one, two) = (Digest::of(b"1"), Digest::of(b"2"));
         let body = format!(
             "kernel {one} store/a.efi\nlayer {two} layers/b\nback - -\nrelease 3f2 -\ndeploy 9c1\n\
-             revoked 1-ab,1-cd\n"
+             revoked 1-ab,1-cd\nloaded-ca 5 9\n"
         );
         let text = format!("{body}end {}\n", Digest::of(body.as_bytes()));
         assert_eq!(example().to_string(), text);

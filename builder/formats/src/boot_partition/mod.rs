@@ -13,7 +13,8 @@ pub mod systemd_boot;
 
 pub use attempts::{BootAttempts, Choice};
 pub use list::{
-    DEPLOY_LINE, FileRole, GenerationList, ListedFile, RELEASE_LINE, REVOKED_LINE, ROLLBACK_LINE,
+    DEPLOY_LINE, FileRole, GenerationList, LOADED_CA_LINE, ListedFile, RELEASE_LINE, REVOKED_LINE,
+    ROLLBACK_LINE,
 };
 pub use paths::*;
 pub use selection::{confirmed_generation, next_generation};

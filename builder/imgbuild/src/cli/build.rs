@@ -58,12 +58,11 @@ pub(super) fn build(
     if let Some(page) = timings {
         text.push_str(&format!("\ntimings: {}", quoted(&page)));
     }
-    let expiry = &built.expiry;
-    if expiry.first <= epoch::system_time() {
+    let (expiry, now) = (&built.expiry, epoch::system_time());
+    if let Some(fault) = expiry.describe_invalid(now) {
         text.push_str(&format!(
-            "\nthe certificates expired on {}: {}",
-            date(expiry.first),
-            expiry.remedy()
+            "\nthe certificates {fault}: {}",
+            expiry.remedy(now)
         ));
     }
     terminal.print_summary(&text);
@@ -154,7 +153,7 @@ fn to_message(built: &BuildOutput, checked: bool, timings: Option<PathBuf>) -> M
 fn list_reminders(built: &BuildOutput, invocation: &CliInvocation) -> String {
     let mut text = String::new();
     let (expiry, now) = (&built.expiry, epoch::system_time());
-    if expiry.first > now {
+    if expiry.describe_invalid(now).is_none() {
         // Once that is near, the request warns with the remedy.
         text.push_str(&format!("certificates expire on {}\n", date(expiry.first)));
     }
@@ -239,7 +238,7 @@ fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation
     if *new {
         text.push_str(&format!("{}\n", new_secret_note(secret)));
     }
-    if built.expiry.on_nodes <= epoch::system_time() {
+    if !built.expiry.is_valid_on_nodes(epoch::system_time()) {
         // Such images must not get to a node.
         return text.trim_end().to_owned();
     }

@@ -8,13 +8,12 @@ use crate::messages::Message;
 use crate::messages::operate as messages;
 use crate::terminal::{Terminal, render_table};
 use imgbuild_engine::project::Project;
-use imgbuild_operate::access::Credentials;
+use imgbuild_operate::access::{Credentials, NodeKeys};
 use imgbuild_operate::addresses::{self, ClusterAddresses, LocalCluster, MemberAddress};
 use imgbuild_operate::api::{Alarm, EtcdClient};
 use imgbuild_operate::defrag::{self, DefragOptions};
 use imgbuild_operate::diagnosis::{Checks, ComparedSize, Diagnosis, diagnose};
-use imgbuild_operate::node::NodeReplies;
-use imgbuild_operate::node::{self, SshKeys};
+use imgbuild_operate::node::{self, NodeReplies};
 use imgbuild_operate::patience::with_progress;
 use imgbuild_operate::running_etcd::add_listed_members;
 use imgbuild_operate::snapshot;
@@ -41,8 +40,8 @@ pub(crate) struct ClusterConnection {
     all: ClusterAddresses,
     /// Whether those are the recipe's addresses, and so the ones that etcd lists.
     is_direct: bool,
-    /// The ssh keys for the nodes, if available.
-    keys: Option<SshKeys>,
+    /// The keys for the nodes, if available.
+    keys: Option<NodeKeys>,
     /// The nodes that do not accept those keys, because `access.deploy` is off.
     closed: Vec<String>,
     /// The recipe's `image.disposable`.
@@ -147,7 +146,9 @@ impl ClusterConnection {
     pub(crate) fn query_nodes(&self) -> NodeReplies {
         let keys = self.keys.as_ref();
         let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
-            node::query_health(&self.all, keys, &self.disposable)
+            let mut answers = node::query_health(&self.all, &keys.ssh, &self.disposable);
+            keys.cas.add_loaded(&self.all, &keys.ssh, &mut answers);
+            answers
         });
         answers.retain(|name, answer| answer.is_ok() || !self.closed.contains(name));
         answers

@@ -119,8 +119,10 @@ fn show_certificates(
     let lines: Vec<Vec<String>> = rows
         .iter()
         .map(|row| {
-            let until = u32::try_from(row.until).map_or(Epoch::ZERO, Epoch::from_u32);
+            let [from, until] =
+                [row.from, row.until].map(|time| Epoch::try_from(time).unwrap_or(Epoch::ZERO));
             let left = match row.days_left {
+                _ if epoch::system_time() < from => format!("not valid before {}", date(from)),
                 days @ 0.. => format!("{days} days"),
                 _ => "ended".to_owned(),
             };
@@ -181,11 +183,19 @@ fn issue_client(
     let issued = composer.issue_client_certificate(wanted)?;
     let until = issued.certificate.validity().not_after();
     let name = file_name(wanted.common_name)?;
+    let from = issued.certificate.validity().not_before();
+    let upkeep = MaintenanceHints::of(project);
     if days_left(until) < 0 {
         terminal.events().warn(format!(
             "the certificate expired on {}: pass --days, which counts from now, or {}",
             date(until),
-            MaintenanceHints::of(project).change_lock_hint("`imgbuild lock NAME --renew`")
+            upkeep.change_lock_hint("`imgbuild lock NAME --renew`")
+        ));
+    } else if epoch::system_time() < from {
+        terminal.events().warn(format!(
+            "the certificate is not valid before {}: if this machine's clock is right, {}",
+            date(from),
+            upkeep.renew_hint()
         ));
     }
     let (ca, bundle) = composer

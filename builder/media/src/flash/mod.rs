@@ -24,13 +24,14 @@ mod write;
 pub use imgbuild_formats::install_plan::OldData;
 pub use old_disk::OldDisk;
 
-use crate::inspect::{Inspection, NodeIdentity, read_expiry};
+use crate::inspect::{Inspection, NodeIdentity, read_time};
 use crate::medium::{LARGEST, Medium};
 use crate::opened::OpenedDisk;
 use content::{DiskContent, ImageFile};
 use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Epoch, Events, Failure, quoted, with_causes};
+use imgbuild_cluster::{CERTIFICATES_FROM, CERTIFICATES_UNTIL};
 use imgbuild_formats::boot_partition::{BOOT_OPTIONS, PI_COMMAND_LINE, VM_COMMAND_LINE};
 use imgbuild_formats::source::Source as _;
 use keep_state::SystemImage;
@@ -106,6 +107,8 @@ pub fn check_image(
 pub struct ImageProperties {
     /// [`OldData::Erase`] if the image is for an encrypted node, or if it cannot be unpacked to check.
     pub old_data: OldData,
+    /// When the certificates were issued, if the image has a node layer.
+    pub certificates_from: Option<Epoch>,
     /// When the first certificate expires, if the image has a node layer.
     pub certificates_until: Option<Epoch>,
     /// Whether it is one of imgbuild's images, without a node layer.
@@ -116,6 +119,7 @@ pub struct ImageProperties {
 pub fn examine_image(image: &ImageFile, events: &Events) -> Result<ImageProperties, AnyError> {
     let unknown = |old_data| ImageProperties {
         old_data,
+        certificates_from: None,
         certificates_until: None,
         lacks_keys: false,
     };
@@ -140,7 +144,8 @@ pub fn examine_image(image: &ImageFile, events: &Events) -> Result<ImageProperti
         } else {
             OldData::Leave
         },
-        certificates_until: read_expiry(&disk),
+        certificates_from: read_time(&disk, CERTIFICATES_FROM),
+        certificates_until: read_time(&disk, CERTIFICATES_UNTIL),
         lacks_keys: found.node.is_none() && !found.is_encrypted,
     })
 }

@@ -3,7 +3,7 @@
 use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::api::{
-    WRONG_CLUSTER_HINT, is_not_yet_valid, is_refused_certificate, is_untrusted_certificate,
+    WRONG_CLUSTER_HINT, is_refused_certificate, is_untrusted_certificate, start_date,
 };
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{DAY, Epoch, date};
@@ -120,7 +120,7 @@ pub(super) fn is_locked_out(member: &SurveyedMember, expected: ExpectedCluster<'
 
 /// Returns the remedy if `reason` is that a member's certificate was refused, or ours.
 pub(super) fn explain_refusal(reason: &str, expected: ExpectedCluster<'_>) -> Option<String> {
-    if is_not_yet_valid(reason) {
+    if start_date(reason).is_some() {
         return Some(
             "check this machine's clock, and that of the one that wrote the lock".to_owned(),
         );

@@ -116,10 +116,14 @@ impl Classified for ApiError {
 
 impl ApiError {
     fn hint(&self) -> Option<String> {
-        if expiry_date(&self.reason()).is_some() {
+        let reason = self.reason();
+        if expiry_date(&reason).is_some()
+            || start_date(&reason).is_some()
+            || is_refused_as_expired(&reason)
+        {
             return Some(EXPIRED_HINT.to_owned());
         }
-        if is_untrusted_certificate(&self.reason()) || is_refused_certificate(&self.reason()) {
+        if is_untrusted_certificate(&reason) || is_refused_certificate(&reason) {
             return Some(WRONG_CLUSTER_HINT.to_owned());
         }
         self.is_denial().then(|| {
@@ -147,8 +151,15 @@ pub(crate) fn expiry_date(reason: &str) -> Option<&str> {
     reason.strip_prefix(EXPIRED)
 }
 
-pub(crate) fn is_not_yet_valid(reason: &str) -> bool {
-    reason.starts_with(NOT_YET_VALID)
+/// Returns the date from the reason of a member that presents a certificate from the future.
+pub(crate) fn start_date(reason: &str) -> Option<&str> {
+    reason.strip_prefix(NOT_YET_VALID)
+}
+
+/// Whether a member has refused our certificate because it or its CA is not valid by the member's clock.
+/// Go sends the same alert for one that is not valid yet.
+pub(crate) fn is_refused_as_expired(reason: &str) -> bool {
+    reason.ends_with("received fatal alert: CertificateExpired")
 }
 
 /// Returns the reason for a failed connection, with dates where rustls has Unix times.

@@ -22,8 +22,8 @@ pub use credentials::Credentials;
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{ApiError, CredentialsError, is_connection_refused};
 pub(crate) use error::{
-    EXPIRED_HINT, WRONG_CLUSTER_HINT, expiry_date, is_not_yet_valid, is_refused_certificate,
-    is_untrusted_certificate,
+    EXPIRED_HINT, WRONG_CLUSTER_HINT, expiry_date, is_refused_as_expired, is_refused_certificate,
+    is_untrusted_certificate, start_date,
 };
 pub use keys::Lease;
 pub use proto::SnapshotChunk;

@@ -4,7 +4,7 @@
 //! A request is then already on its way, and its failure usually hides the server's alert.
 
 use super::endpoint::Endpoint;
-use super::error::is_refused_certificate;
+use super::error::{is_refused_as_expired, is_refused_certificate};
 use reqwest::Url;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
@@ -28,5 +28,6 @@ pub(super) fn read_refusal(tls: &Arc<ClientConfig>, at: &Endpoint) -> Option<Str
     let error = StreamOwned::new(connection, socket)
         .read_exact(&mut [0])
         .err()?;
-    Some(error.to_string()).filter(|reason| is_refused_certificate(reason))
+    Some(error.to_string())
+        .filter(|reason| is_refused_certificate(reason) || is_refused_as_expired(reason))
 }

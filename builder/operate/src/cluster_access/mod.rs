@@ -6,6 +6,7 @@ use crate::access::Credentials;
 use crate::addresses::{self, ClusterAddresses, LocalCluster};
 use crate::api::EtcdClient;
 use crate::diagnosis::DataVerdict;
+use crate::loaded_ca::KnownCas;
 use crate::node::{Logins, NodeError, RemoteNode, SshKeys};
 use crate::rollout::{RolloutContext, RolloutOptions};
 use imgbuild_base::{AnyError, Failure};
@@ -20,6 +21,7 @@ use std::sync::OnceLock;
 pub struct ClusterAccess {
     pub(crate) secret: ClusterSecret,
     pub(crate) keys: SshKeys,
+    pub(crate) cas: KnownCas,
     pub(crate) client: EtcdClient,
     pub(crate) addresses: ClusterAddresses,
     data: OnceLock<DataVerdict>,
@@ -63,9 +65,12 @@ impl ClusterAccess {
         NodeHistory::read(recipe, &request.out).write(&request.out)?;
         let logins = Logins::new(recipe, composer.sources(), &request.out).into();
         let credentials = Credentials::of(&composer)?;
+        let issuance = request.times.issuance(&request.lock);
+        let cas = KnownCas::new(recipe, &request.lock, &secret, issuance, &composer);
         drop(composer);
         Ok(Self {
             data: OnceLock::new(),
+            cas,
             keys: SshKeys::new(&secret, recipe, request.lock.keys().ssh, logins)?,
             client: EtcdClient::new(&credentials)?,
             addresses: match LocalCluster::find(&request.out) {

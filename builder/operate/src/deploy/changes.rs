@@ -183,7 +183,7 @@ impl NodeChanges {
         *known = action.max(*known);
     }
 
-    fn restart_etcd(&mut self) {
+    pub(super) fn restart_etcd(&mut self) {
         self.raise_effect(DeployEffect::Etcd);
         self.add_unit(ETCD_UNIT.to_owned(), UnitAction::Restart);
     }

@@ -7,6 +7,7 @@
 
 mod accounts;
 mod boot_chain;
+mod ca_restart;
 mod changes;
 mod clocks;
 mod credentials;
@@ -44,7 +45,7 @@ pub use run::{ConsentFn, DeployCallbacks, run};
 pub use versions::{VersionChangeError, check_versions};
 
 use crate::data_loss::PlannedReboot;
-use crate::node::{NodeState, RemoteNode};
+use crate::node::{CaPeriod, NodeState, RemoteNode};
 use crate::rollout::RolloutOptions;
 use crate::stage::NodeReport;
 use boot_chain::BootChainUpdate;
@@ -122,6 +123,10 @@ pub struct NodePlan<'a> {
     packages: Vec<PackageChange>,
     /// See [`crate::rollout::ChangeImpact::is_rescue`].
     is_rescue: bool,
+    /// The record for the new generation: see [`crate::node::Generation::loaded_ca`].
+    loaded_ca: Option<CaPeriod>,
+    /// Whether the cluster is down, and this member refuses its peers until it has restarted.
+    refuses_peers: bool,
 }
 
 impl NodePlan<'_> {

@@ -4,7 +4,7 @@ use super::generation_file::GenerationFile;
 use super::renewal::Renewal;
 use super::{accounts, device_trees};
 use crate::node::{
-    BootSelector, FileRole, Generation, NodeState, count_node_layers, node_layer_dir,
+    BootSelector, CaPeriod, FileRole, Generation, NodeState, count_node_layers, node_layer_dir,
 };
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Failure, with_causes};
@@ -34,6 +34,8 @@ pub struct NewGeneration {
     pub(super) deploy: Option<String>,
     /// See [`Generation::revoked`].
     pub(super) revoked: BTreeSet<CredentialId>,
+    /// See [`Generation::loaded_ca`].
+    pub(super) loaded_ca: Option<CaPeriod>,
 }
 
 impl NewGeneration {
@@ -234,6 +236,7 @@ impl NewGeneration {
             release: self.release.clone(),
             deploy: self.deploy.clone(),
             revoked: (!self.revoked.is_empty()).then(|| CredentialId::join(&self.revoked)),
+            loaded_ca: self.loaded_ca.map(|period| period.to_string()),
         };
         list.to_string()
     }

@@ -14,6 +14,7 @@ use super::space::SpacePlan;
 use super::upload::UploadPlan;
 use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, etcd_location, machine};
 use crate::addresses::ClusterAddresses;
+use crate::loaded_ca::KnownCas;
 use crate::node::{
     BootAttempts, KernelShortage, LayerEntries, NodeError, NodeState, RemoteNode, SshKeys,
 };
@@ -61,6 +62,7 @@ pub(super) struct DeployPlanner<'a> {
     pub(super) addresses: &'a ClusterAddresses,
     pub(super) keys: &'a SshKeys,
     pub(super) secret: &'a ClusterSecret,
+    pub(super) cas: &'a KnownCas,
     pub(super) resources: &'a Resources,
     pub(super) survey: &'a Survey,
     /// Whether this is a dry run. Otherwise the nodes stay locked against other runs until the keys
@@ -116,7 +118,7 @@ impl<'a> DeployPlanner<'a> {
         }
         plan.packages =
             self.compare_packages(&plan.node, &plan.state, &ComparedLayer::from_system(system))?;
-        let plan = self.with_upload(plan)?;
+        let plan = self.with_upload(self.with_loaded_ca(plan)?)?;
         self.warn_about_next_kernel(&plan);
         Ok(plan)
     }
@@ -137,7 +139,7 @@ impl<'a> DeployPlanner<'a> {
 
     /// Whether the node is a member of a cluster that is down. The node has to agree, as far as it can tell,
     /// because this machine may merely be cut off from etcd.
-    fn lacks_quorum(&self, node: &RemoteNode<'_>, state: &NodeState) -> bool {
+    pub(super) fn lacks_quorum(&self, node: &RemoteNode<'_>, state: &NodeState) -> bool {
         let mut members = self.recipe.members();
         members.any(|member| member.name.as_str() == node.name)
             && self.survey.failure_tolerance().is_none()
@@ -309,7 +311,7 @@ impl<'a> DeployPlanner<'a> {
             system,
             self.secret,
         ) {
-            Ok(planned) if is_enough(&planned.changes) => return self.with_upload(planned),
+            Ok(planned) if is_enough(&planned.changes) => return self.finish_renewal(planned),
             // Renewing would confirm the edits, or cancel their rollback.
             Ok(planned)
                 if state.is_on_deploy_trial()
@@ -336,7 +338,7 @@ impl<'a> DeployPlanner<'a> {
             ));
         }
         let source = DeploySource::Renewed(system, renewal);
-        self.with_upload(node_plan(node, state, source, system, self.secret)?)
+        self.finish_renewal(node_plan(node, state, source, system, self.secret)?)
     }
 
     pub(super) fn inspect_node(
@@ -389,6 +391,8 @@ fn node_plan<'a>(
         changes,
         packages: Vec::new(),
         is_rescue: false,
+        loaded_ca: None,
+        refuses_peers: false,
     })
 }
 

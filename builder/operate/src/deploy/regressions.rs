@@ -5,7 +5,8 @@ use super::{DeployOptions, NodePlan};
 use crate::stage::DeployEffect;
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Epoch, Failure, date};
-use imgbuild_cluster::CERTIFICATES_UNTIL;
+use imgbuild_engine::lock::is_in_future;
+use imgbuild_engine::project::epoch::system_time;
 use imgbuild_engine::project::request::BuildRequest;
 use std::collections::BTreeSet;
 
@@ -98,9 +99,11 @@ pub(super) fn describe_older_lock(
         (times.now, state.packages_locked),
         (times.certificates, state.certificates_from),
     ];
+    // A clock that was ahead has written the node's lock, so that every correct one is older.
+    let counts = |old: &Epoch| !is_in_future(*old, system_time());
     let older = dates
         .into_iter()
-        .find_map(|(new, old)| Some((new, old.filter(|old| new < *old)?)));
+        .find_map(|(new, old)| Some((new, old.filter(|old| new < *old && counts(old))?)));
     match older {
         Some((new, old)) if date(new) == date(old) => Some(format!(
             "this lock is older than that of {}, which is from later on {}",
@@ -123,8 +126,7 @@ fn compare_expiry(request: &BuildRequest, plan: &NodePlan<'_>, survey: &Survey) 
     let DeploySource::Built(system) = &plan.source else {
         return None;
     };
-    let text = std::str::from_utf8(system.own.file(CERTIFICATES_UNTIL)?).ok()?;
-    let new = Epoch::from_u32(text.trim().parse().ok()?);
+    let new = plan.source.certificates_until()?;
     // The server certificate need not be the first to expire, so it only stands in for older agents.
     let served = || {
         let answer = survey.find_by_name(plan.name())?.answer.as_ref().ok()?;

@@ -115,7 +115,7 @@ impl Relocation<'_> {
         if !doubts.is_empty() {
             (self.callbacks.consent)()?;
         }
-        clocks::advance(&Vec::from_iter(&plans), &survey, &access.addresses)?;
+        clocks::advance(&Vec::from_iter(&plans), &survey, cx)?;
         let deploy = &DeployRollout {
             cx,
             id: &identify_deploy(systems),

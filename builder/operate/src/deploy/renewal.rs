@@ -6,6 +6,7 @@
 //! replaces both.
 
 use super::node_files::LayerComparison;
+use crate::loaded_ca::leaf_period;
 use crate::node::{Generation, NodeState, RemoteNode};
 use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, NodeName, Tree, TreePath, with_causes};
 use imgbuild_cluster::live::PathRule;
@@ -133,8 +134,8 @@ impl Renewal {
     }
 }
 
-/// Fails if a certificate would get the names of an edit that was not deployed. Once the certificates have
-/// expired, no deploy can come first.
+/// Fails if a certificate would get the names of an edit that was not deployed. While the certificates are
+/// not valid, no deploy can come first.
 fn check_holders(
     node: &NodeName,
     state: &NodeState,
@@ -145,11 +146,9 @@ fn check_holders(
     let is_unrecorded = layers.old.credentials().is_none();
     let is_renamed =
         |path: &&&str| layers.has_new_holder(path) || is_unrecorded && **path == ETCD_USERS;
-    let has_expired = state
-        .certificates_until
-        .is_some_and(|until| until <= system_time());
+    let is_valid = leaf_period(state).is_none_or(|period| period.contains(system_time()));
     match changed.iter().find(is_renamed) {
-        Some(path) if !has_expired => Err(needs_full_deploy(format!(
+        Some(path) if is_valid => Err(needs_full_deploy(format!(
             "the recipe has changed the names in /{path} since the last deploy to {node}"
         ))),
         _ => Ok(()),

@@ -54,6 +54,8 @@ impl<'a> DeployPlanner<'a> {
             .map(ComparedLayer::from_generation);
         self.with_upload(NodePlan {
             is_rescue: false,
+            loaded_ca: None,
+            refuses_peers: false,
             packages: self.compare_packages(&node, &state, &target.unwrap_or_default())?,
             node,
             state,

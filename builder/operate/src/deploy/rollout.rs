@@ -1,7 +1,7 @@
 //! Turns the plans of a deploy into changes for the [rollout loop](crate::rollout).
 
 use super::new_generation::NewGeneration;
-use super::{DeployEffect, NodeChanges, NodePlan, clocks};
+use super::{DeployEffect, NodeChanges, NodePlan, ca_restart, clocks};
 use crate::node::{BootAttempts, BootSelector, NodeState, RemoteNode};
 use crate::rollout::{
     ChangeImpact, NodeChange, Rollout, RolloutContext, RolloutOutcome, RolloutProgress,
@@ -40,12 +40,13 @@ impl DeployRollout<'_> {
             return self.record_once().map(|()| RolloutOutcome::Finished);
         }
         let rollout = Rollout::begin(self.cx, "imgbuild deploy")?;
-        clocks::advance(&changed, &rollout.survey, self.cx.addresses)?;
+        clocks::advance(&changed, &rollout.survey, self.cx)?;
         let deploys = changed.iter().map(|plan| NodeDeploy { plan, deploy: self });
         let ending = rollout.run(&deploys.collect::<Vec<_>>(), progress)?;
         if ending == RolloutOutcome::Finished {
             let expected = plans.iter().map(|plan| (plan.node, plan.state.running));
             rollout.verify_generations(expected, progress)?;
+            ca_restart::await_rescued(self.cx, plans)?;
         }
         Ok(ending)
     }
@@ -155,6 +156,7 @@ impl NodeChange for NodeDeploy<'_, '_> {
                 .source
                 .target_generation(&self.plan.node, &self.plan.state)?,
         };
+        target.loaded_ca = self.plan.loaded_ca;
         if self.plan.installs_build() {
             target.deploy = Some(self.deploy.id.to_owned());
             target

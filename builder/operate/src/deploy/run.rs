@@ -1,6 +1,7 @@
 //! Runs a deploy, from the request to the report.
 
 use super::boot_chain::SignerChange;
+use super::ca_restart::RefusedPeers;
 use super::gateway::warn_about_first_users;
 use super::plan::{AbandonedTrial, DeployPlanner};
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
@@ -145,7 +146,7 @@ pub(crate) fn change_nodes(
     let may_roll_back = options.goal == DeployGoal::Built && !options.dry_run;
     let mut rolled_back = BTreeSet::new();
     loop {
-        let outcome = plan_and_apply(request, options, None, callbacks);
+        let outcome = renew_and_apply(request, options, callbacks);
         let trial = outcome
             .as_ref()
             .err()
@@ -168,15 +169,51 @@ pub(crate) fn change_nodes(
             report: &|_| {},
             ..callbacks
         };
-        plan_and_apply(request, &rollback, Some(&trial.node), quietly)?;
+        plan_and_apply(request, &rollback, Attempt::Only(&trial.node), quietly)?;
     }
 }
 
-/// `only` selects one of the request's nodes.
+/// If the members refuse each other, gives them the lock's certificates first. The rest of the deploy then has
+/// a real trial.
+fn renew_and_apply(
+    request: &BuildRequest,
+    options: &DeployOptions,
+    callbacks: DeployCallbacks<'_>,
+) -> Result<DeployOutcome, AnyError> {
+    match plan_and_apply(request, options, Attempt::First, callbacks) {
+        Err(error) if error.downcast_ref::<RefusedPeers>().is_some() => {
+            (request.events).note(format!("{error}: renewing those first"));
+        }
+        outcome => return outcome,
+    }
+    let renewal = DeployOptions {
+        goal: DeployGoal::Certificates,
+        ..options.clone()
+    };
+    // If that does not repair the cluster, the rest of the deploy may.
+    let failure = plan_and_apply(request, &renewal, Attempt::Later, callbacks).err();
+    failure
+        .iter()
+        .for_each(|error| request.events.warn(error.to_string()));
+    let outcome = plan_and_apply(request, options, Attempt::Later, callbacks)?;
+    let has_changed = outcome.result.nodes.iter().any(|node| node.took.is_some());
+    failure.filter(|_| !has_changed).map_or(Ok(outcome), Err)
+}
+
+/// A pass over the request's nodes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Attempt<'a> {
+    /// It ends with [`RefusedPeers`] if a renewal has to come first.
+    First,
+    Later,
+    /// For a single node.
+    Only(&'a str),
+}
+
 fn plan_and_apply(
     request: &BuildRequest,
     options: &DeployOptions,
-    only: Option<&str>,
+    attempt: Attempt<'_>,
     callbacks: DeployCallbacks<'_>,
 ) -> Result<DeployOutcome, AnyError> {
     let access = ClusterAccess::find_unchecked(request)?.with_listed_members(request);
@@ -186,7 +223,9 @@ fn plan_and_apply(
         DeployScope::All => request.nodes(),
         DeployScope::WithoutIgnored => options.rollout.choose_nodes(request)?,
     };
-    chosen.retain(|node| only.is_none_or(|name| node.name.as_str() == name));
+    if let Attempt::Only(name) = attempt {
+        chosen.retain(|node| node.name.as_str() == name);
+    }
     let survey = Survey::take(&access.client, &access.addresses.members);
     // A deploy to a cluster that is down is a repair.
     let is_down =
@@ -231,6 +270,13 @@ fn plan_and_apply(
         }
         if !doubts.is_empty() {
             (callbacks.consent)()?;
+        }
+        if attempt == Attempt::First
+            && planned
+                .iter()
+                .any(|plan| plan.refuses_peers && !plan.is_rescue)
+        {
+            return Err(RefusedPeers.into());
         }
         let deploy = DeployRollout {
             cx,
@@ -299,6 +345,7 @@ pub(super) fn create_planner<'a>(
         addresses: &access.addresses,
         keys: &access.keys,
         secret: &access.secret,
+        cas: &access.cas,
         resources: &request.resources,
         survey,
         looks_only: options.dry_run,

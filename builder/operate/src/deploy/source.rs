@@ -3,7 +3,8 @@
 use super::new_generation::NewGeneration;
 use super::renewal::{self, Renewal};
 use crate::node::{NodeState, RemoteNode};
-use imgbuild_base::{AnyError, Failure};
+use imgbuild_base::{AnyError, Epoch, Failure};
+use imgbuild_cluster::CERTIFICATES_UNTIL;
 use imgbuild_engine::images::node_disk::NodeSystem;
 
 /// The origin of a node's next generation.
@@ -17,6 +18,20 @@ pub(super) enum DeploySource<'a> {
 }
 
 impl DeploySource<'_> {
+    /// Returns the build that the certificates come from.
+    pub(super) const fn system(&self) -> Option<&NodeSystem> {
+        match self {
+            Self::Built(system) | Self::Renewed(system, _) => Some(system),
+            Self::Before(_) => None,
+        }
+    }
+
+    /// Returns when the first of the build's certificates for this node expires.
+    pub(super) fn certificates_until(&self) -> Option<Epoch> {
+        let text = std::str::from_utf8(self.system()?.own.file(CERTIFICATES_UNTIL)?).ok()?;
+        text.trim().parse().ok().map(Epoch::from_u32)
+    }
+
     /// Returns the generation to install on a node in this `state`.
     pub(super) fn target_generation(
         &self,

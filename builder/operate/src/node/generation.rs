@@ -1,5 +1,6 @@
 //! Generations on a node's boot partition, and the boot loaders that select them.
 
+use super::ca_period::CaPeriod;
 use imgbuild_base::Digest;
 use imgbuild_cluster::credentials::CredentialId;
 use imgbuild_formats::boot_partition::{
@@ -106,6 +107,9 @@ pub struct Generation {
     pub deploy: Option<String>,
     /// The credentials that this and earlier deploys have taken away from the node.
     pub revoked: BTreeSet<CredentialId>,
+    /// Covers every CA certificate that etcd may have loaded, if this generation came without a reboot.
+    /// Older versions did not record that.
+    pub loaded_ca: Option<CaPeriod>,
 }
 
 /// Returns the number of node layers, given the path of the topmost layer.

@@ -2,6 +2,8 @@
 //! key's forced ssh command.
 
 mod boot_space;
+mod ca_period;
+mod clock;
 mod data_in_ram;
 mod disks;
 mod entries;
@@ -33,6 +35,7 @@ mod transport;
 mod users;
 
 pub(crate) use boot_space::SizedFile;
+pub use ca_period::{CaPeriod, LoadedCa};
 pub use data_in_ram::DataInRam;
 pub use disks::{DiskState, DiskUsage, NodeDisk};
 pub(crate) use entries::EntryContent;
@@ -46,7 +49,7 @@ pub use keys::SshKeys;
 pub(crate) use logins::Logins;
 pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
 pub use mark::DataTag;
-pub(crate) use parallel::query_each;
+pub(crate) use parallel::{describe_failure, query_each};
 pub use parallel::{NodeReplies, QueryFailure, query_health};
 pub use problem::{NodeProblem, ProblemKind};
 pub(crate) use protection::node_layer_dir;

@@ -81,7 +81,7 @@ pub fn query_health(
     replies
 }
 
-fn describe_failure(action: &str, error: &NodeError) -> NodeProblem {
+pub(crate) fn describe_failure(action: &str, error: &NodeError) -> NodeProblem {
     let why = format!("cannot {action}: {}", error.reason());
     NodeProblem::new(ProblemKind::Unchecked, why)
 }

@@ -1,5 +1,6 @@
 //! Parses the output of a node's agent.
 
+use super::ca_period::{CaPeriod, LoadedCa};
 use super::data_in_ram::DataInRam;
 use super::disks::NodeDisk;
 use super::etcd_start::EtcdStart;
@@ -12,7 +13,7 @@ use imgbuild_base::{Arch, Digest, Epoch};
 use imgbuild_cluster::credentials::{Credential, CredentialId};
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
 use imgbuild_formats::boot_partition::{
-    Choice, DEPLOY_LINE, FileRole, RELEASE_LINE, REVOKED_LINE, ROLLBACK_LINE,
+    Choice, DEPLOY_LINE, FileRole, LOADED_CA_LINE, RELEASE_LINE, REVOKED_LINE, ROLLBACK_LINE,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,6 +89,10 @@ pub struct NodeState {
     pub uptime: u64,
     /// The node's current time. Older agents do not report it.
     pub time: Option<Epoch>,
+    /// See [`super::RemoteNode::has_time_server`].
+    pub(crate) is_clock_synchronized: bool,
+    /// Only `status` looks for it, on members that have changed since their boot.
+    pub loaded_ca: Option<LoadedCa>,
     /// When the lock has issued the node's certificates. Older node layers do not have it.
     pub certificates_from: Option<Epoch>,
     /// When the node's first certificate expires. Older agents do not report it.
@@ -215,7 +220,8 @@ impl NodeState {
                 [
                     "part",
                     generation,
-                    kind @ (ROLLBACK_LINE | RELEASE_LINE | DEPLOY_LINE | REVOKED_LINE),
+                    kind @ (ROLLBACK_LINE | RELEASE_LINE | DEPLOY_LINE | REVOKED_LINE
+                    | LOADED_CA_LINE),
                     ref rest @ ..,
                 ] => {
                     if let Ok(generation) = generation.parse() {
@@ -224,6 +230,7 @@ impl NodeState {
                         match kind {
                             RELEASE_LINE => marked.release = Some(rest),
                             DEPLOY_LINE => marked.deploy = Some(rest),
+                            LOADED_CA_LINE => marked.loaded_ca = CaPeriod::parse(&rest),
                             REVOKED_LINE => {
                                 marked.revoked = CredentialId::parse_all(&rest).collect()
                             }
@@ -248,6 +255,7 @@ impl NodeState {
                     state.groups.insert(name.to_owned(), gid);
                 }
                 ["time", _] => state.time = time(),
+                ["clock-synchronized"] => state.is_clock_synchronized = true,
                 ["certificates-from", _] => state.certificates_from = time(),
                 ["certificates-until", _] => state.certificates_until = time(),
                 // The node layer and an automatic update each have one.

@@ -50,7 +50,7 @@ impl Default for RolloutOptions {
 }
 
 impl RolloutOptions {
-    pub(super) fn is_ignored(&self, node: &str) -> bool {
+    pub(crate) fn is_ignored(&self, node: &str) -> bool {
         self.ignore_unhealthy.iter().any(|name| name == node)
     }
 

@@ -8,7 +8,8 @@ use super::shorthand::reject_node_as_recipe;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
-use imgbuild_base::{AnyError, ByteSize, Epoch, Failure, Untrusted, counted, date, quoted};
+use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, counted, date, quoted};
+use imgbuild_engine::lock::{first_valid_time, is_in_future};
 use imgbuild_engine::output::node_history::{NodeHistory, explain_fixed_name};
 use imgbuild_engine::project::epoch;
 use imgbuild_engine::project::request::BuildRequest;
@@ -107,7 +108,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
                 ));
             }
             if !args.expiry.allow_expired {
-                refuse_expired(file, properties.certificates_until)?;
+                refuse_invalid_certificates(file, &properties)?;
             }
             session.flash_one(&SourceDisk {
                 name: file.display().to_string(),
@@ -144,14 +145,18 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
     }
 }
 
-fn refuse_expired(image: &Path, certificates_until: Option<Epoch>) -> Result<()> {
-    let Some(until) = certificates_until.filter(|until| *until <= epoch::system_time()) else {
-        return Ok(());
+fn refuse_invalid_certificates(image: &Path, properties: &flash::ImageProperties) -> Result<()> {
+    let now = epoch::system_time();
+    let fault = match (properties.certificates_from, properties.certificates_until) {
+        (Some(from), _) if is_in_future(from, now) => {
+            format!("are not valid before {}", date(first_valid_time(from)))
+        }
+        (_, Some(until)) if until <= now => format!("expired on {}", date(until)),
+        _ => return Ok(()),
     };
     let error = Failure::Lock.error(format!(
-        "the certificates in {} expired on {}, by this machine's clock",
-        image.display(),
-        date(until)
+        "the certificates in {} {fault}, by this machine's clock",
+        image.display()
     ));
     Err(error
         .hint("build the image again from a renewed lock. To use it anyway, pass --allow-expired"))
