@@ -39,7 +39,13 @@ impl Credentials {
         let keys = can_change.then(|| cluster.ssh_keys(&out));
         let keys = keys.transpose()?.map(|ssh| NodeKeys {
             ssh,
-            cas: KnownCas::new(&project.recipe, &cluster.lock, &cluster.secret, cluster.issuance, &composer),
+            cas: KnownCas::new(
+                &project.recipe,
+                &cluster.lock,
+                &cluster.secret,
+                cluster.issuance,
+                &composer,
+            ),
         });
         Ok((Self::of(&composer)?, keys, cluster.secret.clone()))
     }

@@ -106,7 +106,9 @@ impl KnownCas {
             };
             match answer {
                 Ok(loaded) => state.loaded_ca = loaded,
-                Err(error) => state.problems.push(describe_failure("check etcd's CA certificate", &error)),
+                Err(error) => state
+                    .problems
+                    .push(describe_failure("check etcd's CA certificate", &error)),
             }
         }
     }

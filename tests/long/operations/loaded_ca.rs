@@ -75,8 +75,11 @@ impl Cluster {
         for file in parts.into_iter().chain([released.join("agent")]) {
             let path = file.strip_prefix(&released).unwrap().display();
             for name in self.names {
-                let mut copy = self.nodes.shell(name, &format!("cat >/usr/lib/imgbuild/{path}"));
-                must(copy.stdin(fs_err::File::open(&file).unwrap().into_file()));
+                let mut copy = self
+                    .nodes
+                    .shell(name, &format!("cat >/usr/lib/imgbuild/{path}"));
+                copy.stdin(fs_err::File::open(&file).unwrap().into_file());
+                assert!(copy.status().unwrap().success());
             }
         }
     }

@@ -95,7 +95,7 @@ impl<'a> Reporter<'a> {
             nodes,
             recipe: self.name,
             upkeep: &MaintenanceHints::of(&self.project),
-            administrator_until: cluster.credentials.expires_at(),
+            administrator: cluster.credentials.validity(),
             now: system_time(),
             foreign_subnet: cluster.foreign_subnet.as_deref(),
             is_moving: false,

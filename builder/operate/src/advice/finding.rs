@@ -4,6 +4,7 @@ use super::cure::Cure;
 use crate::node::NodeReplies;
 use imgbuild_base::Epoch;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
+use imgbuild_pki::Validity;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Urgency {
@@ -49,8 +50,8 @@ pub struct ExpectedCluster<'a> {
     /// The recipe's name as given on the command line.
     pub recipe: &'a str,
     pub upkeep: &'a MaintenanceHints,
-    /// When the certificate expires with which the members were queried.
-    pub administrator_until: Option<Epoch>,
+    /// The validity of the certificate with which the members were queried.
+    pub administrator: Option<Validity>,
     pub now: Epoch,
     /// The recipe's subnet, if this machine has no address in it.
     pub foreign_subnet: Option<&'a str>,

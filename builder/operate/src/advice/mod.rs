@@ -321,7 +321,7 @@ mod tests {
             nodes,
             recipe: "home",
             upkeep: &UPKEEP,
-            administrator_until: None,
+            administrator: None,
             now: Epoch::from_u32(1_790_000_000),
             foreign_subnet: None,
             is_moving: false,
@@ -364,7 +364,7 @@ mod tests {
         let survey = failing(["received fatal alert: CertificateExpired", "broken pipe"]);
         let nodes = BTreeMap::new();
         let expected = ExpectedCluster {
-            administrator_until: Some(Epoch::from_u32(1_789_000_000)),
+            administrator: imgbuild_pki::Validity::starting(Epoch::from_u32(1_788_913_600), 1).ok(),
             ..expected(&nodes)
         };
         let all = advice(&survey, expected);

@@ -1,5 +1,5 @@
-use imgbuild_base::{AnyError, Epoch, input};
-use imgbuild_pki::Certificate;
+use imgbuild_base::{AnyError, input};
+use imgbuild_pki::{Certificate, Validity};
 use std::path::Path;
 
 /// TLS credentials for requests to members, in PEM.
@@ -22,9 +22,9 @@ impl Credentials {
         })
     }
 
-    /// Returns the time at which the client certificate expires.
-    pub fn expires_at(&self) -> Option<Epoch> {
+    /// Returns the validity of the client certificate.
+    pub fn validity(&self) -> Option<Validity> {
         let chain = Certificate::parse_all(std::str::from_utf8(&self.certificate).ok()?).ok()?;
-        Some(chain.first()?.validity().not_after())
+        Some(chain.first()?.validity())
     }
 }

@@ -194,7 +194,7 @@ fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboa
                     nodes: &BTreeMap::new(),
                     recipe: &name,
                     upkeep: &upkeep,
-                    administrator_until: None,
+                    administrator: None,
                     now: epoch::system_time(),
                     foreign_subnet: None,
                     is_moving: false,
