@@ -186,10 +186,8 @@ fn etcd_restarts_only_if_its_ca_ends_before_the_new_certificates() {
     assert_eq!(cluster.list_starts(), starts);
 
     let (lock, end) = (cluster.read_lock(), day(start + 50 * DAY));
-    assert_says(
-        &must_fail(&mut nodes.imgbuild("renew"), 9),
-        &[&end, "--yes"],
-    );
+    let refusal = output(&mut nodes.imgbuild("renew")).unwrap_err();
+    assert_says(&refusal, &[&end, "pass --yes"]);
     assert_eq!(cluster.read_lock(), lock);
 
     cluster.renew_without_restart();
