@@ -2,6 +2,7 @@
 
 use super::source::DeploySource;
 use super::{DeployOptions, NodePlan};
+use crate::node::NodeState;
 use crate::stage::DeployEffect;
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Epoch, Failure, date};
@@ -96,7 +97,7 @@ pub(super) fn describe_older_lock(
     }
     let (state, times) = (&plan.state, request.times);
     let dates = [
-        (times.now, state.packages_locked),
+        (times.now, find_packages_time(state)),
         (times.certificates, state.certificates_from),
     ];
     // A clock that was ahead has written the node's lock, so that every correct one is older.
@@ -119,6 +120,21 @@ pub(super) fn describe_older_lock(
         None if state.certificates_from.is_none() => compare_expiry(request, plan, survey),
         None => None,
     }
+}
+
+/// Returns when a node's packages were locked, unless a renewal has shown that time to be wrong. Otherwise only
+/// an automatic update brings packages that are newer than the certificates.
+fn find_packages_time(state: &NodeState) -> Option<Epoch> {
+    let running = state.generations.get(&state.running);
+    let is_updated = running.is_some_and(|running| running.release.is_some());
+    let is_wrong = |time| {
+        state
+            .certificates_from
+            .is_some_and(|issued| is_in_future(time, issued))
+    };
+    state
+        .packages_locked
+        .filter(|time| is_updated || !is_wrong(*time))
 }
 
 /// An older node layer shows only when its certificates expire.
