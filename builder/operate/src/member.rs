@@ -11,7 +11,7 @@ use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, NodeState, RemoteNode};
 use crate::patience::with_progress;
 use crate::survey::Survey;
 use crate::two_members::{self, PairRepair};
-use crate::{join_layer, protection, running_etcd};
+use crate::{join_layer, protection, restore, running_etcd};
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::images::member_layer::MemberLayer;
@@ -116,6 +116,7 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
             membership.remove(node, may_discard)?;
         }
         membership.add(joining, &request.events)?;
+        restore::relieve_member(request, *node, *agent);
     }
     membership.current_members(all)
 }
@@ -165,6 +166,7 @@ fn prepare_newcomer<'a>(
     running_etcd::check_setup(&agent, node, version)?;
     JoiningUsers::check_disk(&request.project.recipe, &agent, node)?;
     let founding = join_layer::compose(request, cluster, node, &JoinMode::Founds)?;
+    restore::relieve_member(request, node, agent);
     let state = await_limits(&agent)?;
     let is_signed = request.project.recipe.image.secure_boot.is_own();
     protection::check_kind(agent.name, node.image.encrypt, is_signed, &state.protection)?;

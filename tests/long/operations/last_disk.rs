@@ -126,8 +126,7 @@ fn snapshot_on_the_last_disk_is_listed_and_restored() {
         &printed,
         &[question, "KiB)", "cannot save the present data"],
     );
-    let kept = on(&nodes, "etcd-0", "cd /var/lib/etcd; ls -d before-*");
-    assert_says(&printed, &[kept.trim()]);
+    assert_says(&printed, &["on etcd-0 as ", "former-etcd-0-"]);
     assert_keys(&nodes, &["/first", "/second"]);
 
     must(restore("etcd-0/2026-01-01T040000Z.db").args(["--confirm", "vm-3node"]));

@@ -21,6 +21,7 @@ mod new_secret;
 mod old_locks;
 mod others;
 mod recovery;
+mod restore_space;
 mod robbery;
 mod single_node;
 mod space;

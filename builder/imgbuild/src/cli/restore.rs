@@ -11,8 +11,8 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::project::secret::read_identities;
 use imgbuild_operate::addresses::check_members;
 use imgbuild_operate::restore::{
-    self, MemberSnapshots, RestoreCallbacks, RestoreOutcome, RestorePlan, RestoreSource,
-    RestoreTarget,
+    self, CleanUpOutcome, DiscardCallback, MemberSnapshots, RestoreCallbacks, RestoreOutcome,
+    RestorePlan, RestoreSource, RestoreTarget, UnsavedData,
 };
 use imgbuild_operate::snapshot::OpenSnapshot;
 use std::path::Path;
@@ -24,6 +24,10 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
     check_members(recipe)?;
     if args.list {
         return list(terminal, &request);
+    }
+    let discard = |unsaved: &[UnsavedData]| confirm_discard(terminal, args, unsaved);
+    if args.clean_up {
+        return clean_up(terminal, &request, &discard);
     }
     let identities = read_identities(&args.nodes.keys.opening.identity, &request.events)?;
     let open = |file: &Path| OpenSnapshot::open(file, &identities, ask_passphrase);
@@ -47,6 +51,7 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
     let callbacks = RestoreCallbacks {
         open: &open,
         confirm: &|plan| confirm(terminal, given, name, plan),
+        discard: &discard,
         report: &|done| stage::print(terminal, done),
     };
     let RestoreOutcome { dropped, undo } = restore::run(&request, source, without, callbacks)?;
@@ -75,6 +80,40 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
         undo,
     }));
     Ok(())
+}
+
+fn clean_up(
+    terminal: &Terminal,
+    request: &BuildRequest,
+    discard: DiscardCallback<'_>,
+) -> Result<()> {
+    let CleanUpOutcome { saved, discarded } = restore::clean_up(request, discard)?;
+    terminal.print_summary("the members have no former data left");
+    let former = messages::restore::FormerData { saved, discarded };
+    terminal.print_json(&Message::FormerData(former));
+    Ok(())
+}
+
+/// Neither `--confirm` nor its question covers this.
+fn confirm_discard(terminal: &Terminal, args: &RestoreArgs, unsaved: &[UnsavedData]) -> Result<()> {
+    let lines: String = unsaved.iter().map(|data| format!("\n  {data}")).collect();
+    if args.discard_unsaved {
+        terminal.print_summary(&format!("deleting data that cannot be saved:{lines}"));
+        return Ok(());
+    }
+    if terminal.can_ask() {
+        let question = format!("This data cannot be saved:{lines}\nDelete it for good? [y/N] ");
+        let answer = terminal.ask(&question).map_err(PrintError::Ask)?;
+        if answer.is_some_and(|answer| matches!(&*answer.to_lowercase(), "y" | "yes")) {
+            return Ok(());
+        }
+    }
+    let error = Failure::Usage.error(format!(
+        "this would delete data that cannot be saved:{lines}"
+    ));
+    Err(error.hint(
+        "to delete it for good, pass `--discard-unsaved`. To keep it, enlarge the disk and reboot",
+    ))
 }
 
 /// Fails only if no member answers, because the others may be lost.

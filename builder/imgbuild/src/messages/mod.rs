@@ -101,6 +101,8 @@ pub(crate) enum Message {
     Restore(restore::Restore),
     /// `imgbuild restore --list`: the snapshots that the members have taken.
     MemberSnapshots(restore::MemberSnapshots),
+    /// `imgbuild restore --clean-up`: the members' former data was removed.
+    FormerData(restore::FormerData),
     /// `imgbuild replace-disk`: a blank disk was formatted.
     ReplaceDisk(disks::ReplacedDisk),
     /// `imgbuild reboot`: the nodes have rebooted and are healthy.

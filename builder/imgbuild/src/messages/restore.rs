@@ -36,3 +36,12 @@ pub(crate) struct MemberSnapshot {
     /// In bytes.
     pub(crate) size: u64,
 }
+
+/// The former data that was removed from the members.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct FormerData {
+    /// Its copies, which are snapshots.
+    pub(crate) saved: Vec<PathBuf>,
+    /// Number of databases that were deleted without a copy.
+    pub(crate) discarded: usize,
+}

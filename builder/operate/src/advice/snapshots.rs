@@ -3,6 +3,7 @@
 
 use super::cure::CureOrder;
 use super::finding::{Advice, Urgency};
+use super::space::blame_former_data;
 use crate::node::{LastSnapshot, NodeReplies, NodeSnapshots};
 
 pub(super) fn check_snapshots(nodes: &NodeReplies, recipe: &str) -> Vec<Advice> {
@@ -12,9 +13,11 @@ pub(super) fn check_snapshots(nodes: &NodeReplies, recipe: &str) -> Vec<Advice> 
         .collect();
     let local = check_ages(&members, recipe, "snapshot", |member| member.local);
     let off_site = check_ages(&members, recipe, "off-site copy", |member| member.off_site);
-    let space = members
-        .iter()
-        .filter_map(|(name, member)| check_space(name, member));
+    let space = nodes.iter().filter_map(|(name, state)| {
+        let state = state.as_ref().ok()?;
+        let advice = check_space(name, &state.snapshots)?;
+        Some(blame_former_data(advice, &state.space, recipe))
+    });
     local.into_iter().chain(off_site).chain(space).collect()
 }
 

@@ -4,7 +4,7 @@
 use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::diagnosis::Diagnosis;
-use crate::node::{EtcdDisk, KernelShortage, NodeState, Quota, QuotaLimit, RamDisk};
+use crate::node::{EtcdDisk, KernelShortage, NodeSpace, NodeState, Quota, QuotaLimit, RamDisk};
 use crate::survey::SurveyedMember;
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::budget::{self, DiskBudget};
@@ -26,7 +26,7 @@ pub(super) fn check_disks(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) 
         let Ok(state) = state else { continue };
         let member = diagnosis.survey.find_by_name(name);
         let is_down = member.is_some_and(|member| member.answer.is_err());
-        all.extend(check_file_systems(name, state, is_down));
+        all.extend(check_file_systems(name, state, is_down, expected.recipe));
         all.extend(state.space.kernel_shortage.map(|shortage| Advice {
             urgency: Urgency::Soon,
             finding: format!(
@@ -75,11 +75,16 @@ fn check_memory(name: &str, state: &NodeState, keys: Option<u64>) -> Option<Advi
 }
 
 /// Returns the most urgent problem of each of a node's file systems. `is_down` refers to its etcd.
-pub fn check_file_systems(name: &str, state: &NodeState, is_down: bool) -> Vec<Advice> {
+pub fn check_file_systems(
+    name: &str,
+    state: &NodeState,
+    is_down: bool,
+    recipe: &str,
+) -> Vec<Advice> {
     let disks = list_disks(state).into_iter();
     let ram_disks = state.space.ram_disks.iter();
     disks
-        .filter_map(|disk| check_disk(name, &disk, state.space.quota, is_down))
+        .filter_map(|disk| check_disk(name, &disk, &state.space, is_down, recipe))
         .chain(check_inodes(name, state))
         .chain(ram_disks.filter_map(|disk| check_ram_disk(name, disk)))
         .collect()
@@ -152,10 +157,41 @@ fn list_disks(state: &NodeState) -> Vec<EtcdDisk> {
     disks
 }
 
-fn check_disk(name: &str, disk: &EtcdDisk, quota: Option<Quota>, is_down: bool) -> Option<Advice> {
-    check_full(name, disk, is_down)
-        .or_else(|| check_size(name, disk, quota))
-        .or_else(|| check_free(name, disk))
+fn check_disk(
+    name: &str,
+    disk: &EtcdDisk,
+    space: &NodeSpace,
+    is_down: bool,
+    recipe: &str,
+) -> Option<Advice> {
+    let is_etcds = disk.needed_size > 0;
+    let blame = |advice| {
+        if is_etcds {
+            blame_former_data(advice, space, recipe)
+        } else {
+            advice
+        }
+    };
+    let full = check_full(name, disk, is_down).map(blame);
+    full.or_else(|| check_size(name, disk, space.quota))
+        .or_else(|| check_free(name, disk).map(blame))
+}
+
+/// Replaces the remedy for a lack of space if imgbuild has left data on the node, which may have no login.
+pub(super) fn blame_former_data(advice: Advice, space: &NodeSpace, recipe: &str) -> Advice {
+    if !space.has_former_data {
+        return advice;
+    }
+    Advice {
+        urgency: match advice.urgency {
+            Urgency::Now(_) => Urgency::Now(CureOrder::Space.run("restore NAME --clean-up")),
+            Urgency::Soon => Urgency::Soon,
+        },
+        finding: advice.finding,
+        remedy: format!(
+            "move etcd's former data to this machine: `imgbuild restore {recipe} --clean-up`"
+        ),
+    }
 }
 
 fn check_full(name: &str, disk: &EtcdDisk, is_down: bool) -> Option<Advice> {
@@ -284,7 +320,7 @@ mod tests {
 
     fn describe(lines: &str, is_down: bool) -> Vec<String> {
         let state = NodeState::parse(lines).unwrap();
-        let check = |disk| Some(check_disk("a", &disk, None, is_down)?.finding);
+        let check = |disk| Some(check_disk("a", &disk, &state.space, is_down, "home")?.finding);
         list_disks(&state).into_iter().filter_map(check).collect()
     }
 

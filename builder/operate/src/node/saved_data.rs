@@ -35,7 +35,7 @@ impl RemoteNode<'_> {
     /// Writes etcd's database, followed by a line with its SHA-256, or nothing if there is none.
     pub(crate) fn download_database(
         &self,
-        data_dir: &TreePath,
+        data_dir: &str,
         to: &mut dyn Write,
         progress: &Task,
     ) -> Result<(), AnyError> {

@@ -18,6 +18,8 @@ pub struct NodeSpace {
     pub defragmented: Vec<(u64, u64)>,
     /// Whether the node has failed to measure etcd's files.
     pub is_unmeasured: bool,
+    /// Whether restores or replacements have left data on the disk.
+    pub has_former_data: bool,
     /// The file systems that etcd uses, that of its data directory first.
     pub disks: Vec<EtcdDisk>,
     pub ram_disks: Vec<RamDisk>,
@@ -109,6 +111,7 @@ impl NodeSpace {
                 self.defragmented
                     .push((member.parse().ok()?, revision.parse().ok()?));
             }
+            ["etcd-former-data"] => self.has_former_data = true,
             ["etcd-unmeasured"] => self.is_unmeasured = true,
             ["etcd-shortened", uptime] => self.history_shortened = Some(uptime.parse().ok()?),
             ["ram-disk", path, ref figures @ ..] => {

@@ -273,7 +273,8 @@ impl NodeState {
                 }
                 [
                     "inodes" | "etcd-quota" | "etcd-empty-quota" | "etcd-shortened"
-                    | "etcd-defragmented" | "etcd-unmeasured" | "etcd-disk" | "ram-disk",
+                    | "etcd-defragmented" | "etcd-unmeasured" | "etcd-former-data" | "etcd-disk"
+                    | "ram-disk",
                     ..,
                 ] => {
                     state.space.parse_line(&words).ok_or_else(wrong)?;

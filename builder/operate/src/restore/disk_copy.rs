@@ -6,7 +6,6 @@ use super::members::{LockedMember, RestoreTarget};
 use crate::api::{Member, MemberId};
 use crate::node::RemoteNode;
 use imgbuild_base::AnyError;
-use imgbuild_cluster::directories;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::MemberNode;
 use serde::Deserialize;
@@ -46,8 +45,7 @@ impl MemberDatabase {
         node: MemberNode<'_>,
         agent: RemoteNode<'_>,
     ) -> Result<Self, AnyError> {
-        let dirs = directories(node.etcd).collect();
-        let member = LockedMember { node, agent, dirs };
+        let member = LockedMember::new(node, agent);
         let prefix = RestoreTarget::find(request).file_prefix();
         Ok(
             match MemberData::save_from_disk(request, &member, prefix)? {

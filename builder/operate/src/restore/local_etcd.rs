@@ -1,4 +1,4 @@
-//! A temporary etcd on this machine, for editing a copy of a snapshot.
+//! A temporary etcd on this machine, for editing a copy of a snapshot, or proving that it unpacks.
 //!
 //! Its data is in a private directory. It listens on loopback, and accepts only a certificate from
 //! a CA that exists for this one run.
@@ -93,6 +93,16 @@ impl WorkDir {
         )
     }
 
+    fn unpack(&self, etcdutl: &mut Command, snapshot: &mut impl Read) -> Result<(), AnyError> {
+        let copy = self.path.join("snapshot");
+        io::copy(snapshot, &mut fs_err::File::create(&copy)?)?;
+        etcdutl.args(["snapshot", "restore", "snapshot"]);
+        if !self.spawn(etcdutl)?.wait()?.success() {
+            return Err(self.error_from_log("etcdutl failed"));
+        }
+        Ok(fs_err::remove_file(copy)?)
+    }
+
     /// Returns an error with the last line that the program has printed.
     fn error_from_log(&self, what: &str) -> AnyError {
         let log = input::read_to_string(self.path.join("log")).unwrap_or_default();
@@ -116,6 +126,17 @@ pub(super) fn remove_leftovers(out: &Path) -> io::Result<()> {
     }
 }
 
+/// Fails unless the cluster's version of etcdutl accepts the snapshot.
+pub(super) fn try_unpacking(
+    request: &BuildRequest,
+    snapshot: &mut impl Read,
+) -> Result<(), AnyError> {
+    let programs = request.resources.store.scratch()?;
+    let [_, mut etcdutl] =
+        host_etcd::etcd_and_etcdutl(request, &std::path::absolute(programs.path())?)?;
+    WorkDir::create(&request.out)?.unpack(&mut etcdutl, snapshot)
+}
+
 pub(super) struct LocalEtcd {
     pub(super) client: EtcdClient,
     pub(super) at: Endpoint,
@@ -135,13 +156,7 @@ impl LocalEtcd {
             host_etcd::etcd_and_etcdutl(request, &std::path::absolute(programs.path())?)?;
         let dir = WorkDir::create(&request.out)?;
 
-        let copy = dir.path.join("snapshot");
-        io::copy(snapshot, &mut fs_err::File::create(&copy)?)?;
-        etcdutl.args(["snapshot", "restore", "snapshot"]);
-        if !dir.spawn(&mut etcdutl)?.wait()?.success() {
-            return Err(dir.error_from_log("etcdutl failed"));
-        }
-        fs_err::remove_file(copy)?;
+        dir.unpack(&mut etcdutl, snapshot)?;
 
         let credentials = issue_credentials().map_err(|error| Failure::Other.error(error))?;
         fs_err::write(dir.path.join("ca.crt"), &credentials.ca)?;

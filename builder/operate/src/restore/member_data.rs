@@ -5,7 +5,7 @@ use super::members::LockedMember;
 use crate::addresses::MemberAddress;
 use crate::api::EtcdClient;
 use crate::backup;
-use crate::node::NodeError;
+use crate::node::{NodeError, RemoteNode};
 use crate::snapshot::{self, Snapshot};
 use crate::survey::Survey;
 use imgbuild_base::{
@@ -89,11 +89,21 @@ impl MemberData {
     ) -> Result<DiskData, AnyError> {
         let LockedMember { node, agent, .. } = member;
         let file = choose_file(request, prefix, agent.name)?;
+        Self::save_from_directory(request, agent, node.etcd.data_dir.as_str(), file)
+    }
+
+    /// Saves the database in `dir`, which is etcd's data directory or was moved aside from it.
+    pub(super) fn save_from_directory(
+        request: &BuildRequest,
+        agent: &RemoteNode<'_>,
+        dir: &str,
+        file: PathBuf,
+    ) -> Result<DiskData, AnyError> {
         let pending = PendingFile::begin(&file)?;
         let mut copy = pending.file();
         let what = format!("looking for data on {}", agent.name);
         let task = request.events.start(what, None, Unit::Bytes);
-        let downloaded = agent.download_database(&node.etcd.data_dir, &mut copy, &task);
+        let downloaded = agent.download_database(dir, &mut copy, &task);
         task.done();
         match downloaded {
             Err(error) if matches!(error.downcast_ref(), Some(NodeError::Outdated(_))) => {

@@ -3,7 +3,7 @@
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode, query_each};
-use imgbuild_base::{AnyError, Failure, TreePath, event::Unit};
+use imgbuild_base::{AnyError, Failure, TreePath, event::Unit, with_causes};
 use imgbuild_engine::output::PendingFile;
 use imgbuild_engine::project::request::BuildRequest;
 use std::fmt;
@@ -147,13 +147,79 @@ pub(super) fn fetch(
     };
     let name = snapshot.time.name();
     let file = backup::unused_path(out, &format!("{prefix}{node}-{name}"));
-    let what = format!("fetching {node}/{name}");
-    let task = events.start(what, Some(snapshot.size), Unit::Bytes);
-    let pending = PendingFile::begin(&file)?;
+    download(request, &agent, snapshot, &file)?;
+    Ok(file)
+}
+
+fn download(
+    request: &BuildRequest,
+    agent: &RemoteNode<'_>,
+    snapshot: StoredSnapshot,
+    file: &Path,
+) -> Result<(), AnyError> {
+    let (dir, name) = (find_dir(request)?, snapshot.time.name());
+    let what = format!("fetching {}/{name}", agent.name);
+    let task = request.events.start(what, Some(snapshot.size), Unit::Bytes);
+    let pending = PendingFile::begin(file)?;
     agent.download_snapshot(&dir, &format!("{name}.db"), &mut pending.file(), &task)?;
     pending.persist_new()?;
     task.done();
-    Ok(file)
+    Ok(())
+}
+
+/// Copies of the snapshots that a member may delete to make space for a restore. One of them may be
+/// the snapshot that the user should have chosen.
+#[derive(Default)]
+pub(super) struct SnapshotCopies(Vec<(SnapshotTime, PathBuf)>);
+
+impl SnapshotCopies {
+    /// A failure is only a warning: the member deletes snapshots for etcd's sake, too.
+    pub(super) fn fetch(request: &BuildRequest, agent: &RemoteNode<'_>, prefix: &str) -> Self {
+        let mut copies = Vec::new();
+        let mut fetch_all = || -> Result<(), AnyError> {
+            for snapshot in list_on(agent, &find_dir(request)?)?.into_iter().rev() {
+                let name = format!("{prefix}{}-{}.db", agent.name, snapshot.time.name());
+                let file = backup::output_dir(request)?.join(name);
+                if !file.exists() {
+                    download(request, agent, snapshot, &file)?;
+                    copies.push((snapshot.time, file));
+                }
+            }
+            Ok(())
+        };
+        if let Err(error) = fetch_all() {
+            request.events.warn(format!(
+                "cannot copy the snapshots of {}, which it may delete to make space: {}",
+                agent.name,
+                with_causes(&*error)
+            ));
+        }
+        Self(copies)
+    }
+
+    /// Deletes the copies of those that the member still has, and names the others.
+    pub(super) fn keep_lost(
+        &self,
+        request: &BuildRequest,
+        agent: &RemoteNode<'_>,
+    ) -> Result<(), AnyError> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let left = list_on(agent, &find_dir(request)?)?;
+        for (time, file) in &self.0 {
+            if left.iter().any(|snapshot| snapshot.time == *time) {
+                fs_err::remove_file(file)?;
+            } else {
+                request.events.note(format!(
+                    "{} needed the space of its snapshot of {time}, which is now {}",
+                    agent.name,
+                    file.display()
+                ));
+            }
+        }
+        Ok(())
+    }
 }
 
 fn choose(snapshots: &[StoredSnapshot], time: Option<SnapshotTime>) -> Option<StoredSnapshot> {

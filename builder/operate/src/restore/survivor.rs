@@ -16,7 +16,9 @@ use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::sync_directory_of;
 use imgbuild_engine::project::request::BuildRequest;
+use imgbuild_recipe::Recipe;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// The members' data.
 #[derive(Default)]
@@ -27,14 +29,14 @@ struct Findings {
 }
 
 /// Saves the surviving member's data. The file is kept, because it may be the only copy if the
-/// restore fails.
+/// restore fails. Also returns the members whose data it includes.
 pub(super) fn save(
     request: &BuildRequest,
     cluster: &ClusterAccess,
     survey: &Survey,
     target: RestoreTarget,
     report: StageCallback<'_>,
-) -> Result<RestoreRecord, AnyError> {
+) -> Result<(RestoreRecord, BTreeSet<String>), AnyError> {
     let (events, prefix) = (&request.events, target.file_prefix());
     let interrupted = InterruptedRestore::of(&request.out);
     let known = match interrupted.read()? {
@@ -46,7 +48,7 @@ pub(super) fn save(
                 "no member responds; resuming the interrupted restore from {}",
                 record.file.display()
             ));
-            return Ok(record);
+            return Ok((record, BTreeSet::new()));
         }
         // It may have accepted writes since, so its data is saved again.
         Some(RestoreRecord {
@@ -64,19 +66,42 @@ pub(super) fn save(
             )));
         }
     };
-    let data = Findings::collect(request, cluster, known.as_deref(), prefix)?.choose()?;
+    let findings = Findings::collect(request, cluster, known.as_deref(), prefix)?;
+    let included = findings
+        .saved
+        .iter()
+        .map(|data| data.snapshot.member.clone());
+    let included = included.collect();
+    let data = findings.choose()?;
     let file = backup::unused_path(&request.out, &format!("{prefix}survivor"));
     fs_err::rename(&data.file, &file)?;
     sync_directory_of(&file)?;
     report(OperationStage::Saved(&file, &data.snapshot));
     let name = data.snapshot.member;
     events.note(format!("using the data of {name}, the surviving member"));
+    if !data.has_leader {
+        events.warn(describe_loss(&request.project.recipe, &name, &included));
+    }
     let revision = data.history.revision;
-    Ok(RestoreRecord {
+    let record = RestoreRecord {
         file,
         survivor: Some(Survivor { name, revision }),
         undo: None,
-    })
+    };
+    Ok((record, included))
+}
+
+/// Only a quorum can commit the end of the survivor's log. Of two members, each has every acknowledged
+/// write in its log.
+fn describe_loss(recipe: &Recipe, survivor: &str, with_data: &BTreeSet<String>) -> String {
+    let loss = format!("the last acknowledged writes may be missing from the data of {survivor}");
+    let others = recipe.members().map(|member| member.node.name.as_str());
+    match others.filter(|name| *name != survivor).collect::<Vec<_>>()[..] {
+        [lost] if !with_data.contains(lost) => format!(
+            "{loss}. With two members, `imgbuild member NAME replace {lost}` loses nothing, and needs no restore"
+        ),
+        _ => loss,
+    }
 }
 
 /// Whether the survivor runs with its own data, or with the restored copy of it.

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 const EXEMPT: &[(&str, &str)] = &[
     ("agent data-in-ram", "only reads"),
     ("agent etcd-setup", "only reads"),
+    ("agent etcd-space", "only reads"),
     ("agent forbid-fallback", "starts no program"),
     ("agent list-snapshots", "only reads"),
     ("agent live-rules", "only reads"),

@@ -85,6 +85,39 @@ fn switching_to_no_data() {
 }
 
 #[test]
+fn finishing_or_abandoning_restored_data() {
+    let node = member();
+    node.call(&format!("restore 7 9 {DIRS}"), INPUT);
+    replacing(
+        Scenario::agent(&node, "keep-quota 7 1000 var/lib/etcd"),
+        "-",
+    )
+    .sweep();
+    assert_eq!(
+        node.read("/var/lib/etcd/restored-7/imgbuild-quota"),
+        "1000\n"
+    );
+    replacing(Scenario::agent(&node, &format!("abandon {DIRS}")), "-").sweep();
+    assert_eq!(node.sh("ls /var/lib/etcd"), "member\n");
+}
+
+#[test]
+fn deleting_former_data_spares_other_files() {
+    let node = member();
+    node.write("/var/lib/etcd/notes", "the owner's\n");
+    replacing(Scenario::agent(&node, &format!("move-aside 7 {DIRS}")), "-").sweep();
+    assert_eq!(node.sh("etcd-view"), "blocked\n");
+    Scenario::agent(&node, &format!("delete-former 7 {DIRS} wal"))
+        .keeps("the owner's")
+        .always(
+            "no log is left without its database",
+            "[ ! -e /var/wal/before-7/wal ] || [ -e /var/lib/etcd/before-7/member/snap/db ]",
+        )
+        .sweep();
+    assert_eq!(node.sh("ls /var/lib/etcd/*; ls /var/wal"), "notes\n");
+}
+
+#[test]
 fn missing_restored_data_changes_nothing() {
     let node = member();
     let is_refused = |action: &str| {

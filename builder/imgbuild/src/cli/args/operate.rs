@@ -448,7 +448,7 @@ pub(crate) struct RestoreArgs {
     pub(crate) nodes: NodesArgs,
 
     /// A snapshot written by `imgbuild snapshot` or `etcdctl snapshot save`.
-    #[arg(required_unless_present_any = ["from_survivor", "from_member", "list"])]
+    #[arg(required_unless_present_any = ["from_survivor", "from_member", "list", "clean_up"])]
     pub(crate) file: Option<PathBuf>,
 
     /// Use the data of the only surviving member.
@@ -462,6 +462,14 @@ pub(crate) struct RestoreArgs {
     /// Only list the snapshots that the members have taken.
     #[arg(long, conflicts_with_all = ["file", "from_survivor", "from_member", "keep_all", "confirm"])]
     pub(crate) list: bool,
+
+    /// Only move the former data that restores and replacements have left on the members to this machine.
+    #[arg(long, conflicts_with_all = ["file", "from_survivor", "from_member", "list", "keep_all", "confirm"])]
+    pub(crate) clean_up: bool,
+
+    /// Delete data that cannot be saved, such as a damaged database, if its space is needed or with --clean-up.
+    #[arg(long, conflicts_with = "list")]
+    pub(crate) discard_unsaved: bool,
 
     /// Restore all keys and leases, even if the recipe sets `snapshots.restore_without`.
     #[arg(long)]

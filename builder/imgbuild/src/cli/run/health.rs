@@ -202,7 +202,7 @@ impl<'a> HealthMonitor<'a> {
             let name = node.name.as_str();
             match state {
                 Ok(state) => {
-                    let advice = check_file_systems(name, &state, false).into_iter();
+                    let advice = check_file_systems(name, &state, false, "NAME").into_iter();
                     let urgent = advice.filter(Advice::is_urgent);
                     found.extend(urgent.map(|it| (name, it.finding)));
                 }
