@@ -5,7 +5,6 @@
 //! an empty log, and can only elect the survivor, which then commits its log. The lost member's votes do not matter,
 //! because no one else is left to have received them. With more voters, this could elect a member that lacks writes.
 
-use crate::api::Member;
 use crate::capacity::LeaderDatabase;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::clear_restored_alarms;
@@ -13,7 +12,7 @@ use crate::interrupted_restore::InterruptedRestore;
 use crate::leadership::{SETTLE_TIMEOUT, retry_until_settled};
 use crate::membership::{JoiningNode, RESTORE_HINT, no_quorum_error};
 use crate::moved_nodes::has_peer_urls;
-use crate::node::FIRST_BOOT_TIMEOUT;
+use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, StartFailure};
 use crate::patience::{PollResult, wait_for};
 use crate::restore::{MemberDatabase, SavedDatabase};
 use crate::running_etcd;
@@ -136,9 +135,18 @@ impl PairRepair<'_> {
         agent.wait_for_agent(FIRST_BOOT_TIMEOUT, events)?;
         agent.lock()?;
         running_etcd::check_setup(&agent, node, None)?;
+        match find_failure(&agent)? {
+            None => {}
+            Some(StartFailure::DamagedLog) => {
+                let error = format!("etcd does not start on {}: its log is damaged", node.name);
+                let hint = "to rebuild the cluster from its database, run `imgbuild restore NAME --from-survivor`";
+                return Err(Failure::Cluster.error(error).hint(hint));
+            }
+            Some(_) => return Err(self.no_survivor_error("etcd does not start there")?),
+        }
         let reason = match MemberDatabase::save(self.request, node, agent)? {
             MemberDatabase::Saved(saved) => {
-                if let Err(error) = self.check_members(&saved.list_members()?) {
+                if let Err(error) = self.check_members(&saved) {
                     fs_err::remove_file(&saved.file)?;
                     return Err(error);
                 }
@@ -157,23 +165,33 @@ impl PairRepair<'_> {
         let error = Failure::Cluster.error(format!(
             "{name} cannot get the cluster's data from {other}: {reason}"
         ));
-        // Only a readable copy justifies the advice, which would otherwise lead back here.
+        // Only usable data justifies the advice, which would otherwise lead back here.
         let JoiningNode { node, reached, .. } = self.newcomer;
-        Ok(match MemberDatabase::save(self.request, node, *reached)? {
-            MemberDatabase::Saved(own) => {
-                fs_err::remove_file(own.file)?;
-                error.hint(format!(
-                    "{name} has data, so replace the other member: run `imgbuild member NAME replace {other}`"
-                ))
-            }
-            MemberDatabase::Blank | MemberDatabase::Unreadable(_) => error.hint(
-                "restore a snapshot: `imgbuild restore NAME --list` shows those on the members",
-            ),
-        })
+        if find_failure(reached)?.is_none()
+            && let MemberDatabase::Saved(own) = MemberDatabase::save(self.request, node, *reached)?
+        {
+            fs_err::remove_file(own.file)?;
+            return Ok(error.hint(format!(
+                "{name} has data, so replace the other member: run `imgbuild member NAME replace {other}`"
+            )));
+        }
+        Ok(error
+            .hint("restore a snapshot: `imgbuild restore NAME --list` shows those on the members"))
     }
 
     /// A learner counts, because the end of the survivor's log may have promoted it.
-    fn check_members(&self, listed: &[Member]) -> Result<(), AnyError> {
+    fn check_members(&self, saved: &SavedDatabase) -> Result<(), AnyError> {
+        let members = self.survey().members.into_iter();
+        let mut listed = Vec::from_iter(members.filter_map(|member| member.listed));
+        if listed.is_empty() {
+            listed = saved.list_members()?;
+            // etcd 3.5 may record neither promotions nor new addresses in its database. That is safe to
+            // ignore: the new member compares the addresses when it starts, and a learner is never elected.
+            let version = running_etcd::find_locked_version(self.survivor.node, &self.request.lock);
+            if listed.len() == 2 && version.is_some_and(|version| version.minor == 5) {
+                return Ok(());
+            }
+        }
         if listed.len() != 2 || listed.iter().any(|member| member.is_learner) {
             let learners = listed.iter().filter(|member| member.is_learner).count();
             let error = Failure::Cluster.error(format!(
@@ -201,14 +219,15 @@ impl PairRepair<'_> {
         Ok(())
     }
 
-    /// Fails if the node has usable data. If the user insists, returns a copy of it.
+    /// Fails if the node has usable data, unless the user insists. Returns a copy of any data that is readable.
     fn check_own_data(&self, survivor: &SavedDatabase) -> Result<Option<SavedDatabase>, AnyError> {
         let (JoiningNode { node, reached, .. }, name) = (self.newcomer, self.name());
         let survey = self.survey();
         if survey.responding().any(|(member, _)| member.name == name) {
             return Err(no_quorum_error(&survey));
         }
-        let may_discard = self.may_discard && !survivor.is_empty();
+        let is_useless = self.may_discard || find_failure(reached)?.is_some();
+        let may_discard = is_useless && !survivor.is_empty();
         if may_discard {
             // An etcd that keeps crashing delays the copy, and may spoil it.
             reached.stop_etcd()?;
@@ -288,4 +307,8 @@ impl PairRepair<'_> {
         }
         Ok(self.newcomer.remove_join_layer()?)
     }
+}
+
+fn find_failure(agent: &RemoteNode<'_>) -> Result<Option<StartFailure>, NodeError> {
+    Ok(agent.health()?.etcd_start.failure)
 }

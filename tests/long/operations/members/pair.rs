@@ -100,6 +100,8 @@ fn loses_no_write(edit: fn(&Path)) {
     members.run("snapshot early.db");
     members.run("restore early.db --confirm vm-3node");
     members.nodes.wait_healthy();
+    // With a quorum, this promotes a learner.
+    members.run("member replace etcd-1 --yes");
     let before = list_members(&members);
     let endpoints = PAIR.map(SmallMembers::endpoint).join(",");
     let (admin, limits) = (members.nodes.admin(), ClientLimits::with_outage(900));
