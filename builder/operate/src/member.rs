@@ -110,12 +110,12 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
                 may_discard,
             };
             repair.run()?;
-            continue;
+        } else {
+            if change != MemberChange::Add && is_member {
+                membership.remove(node, may_discard)?;
+            }
+            membership.add(joining, &request.events)?;
         }
-        if change != MemberChange::Add && is_member {
-            membership.remove(node, may_discard)?;
-        }
-        membership.add(joining, &request.events)?;
         restore::relieve_member(request, *node, *agent);
     }
     membership.current_members(all)
