@@ -47,6 +47,9 @@ fn await_verdict(nodes: &Containers, words: &str) -> String {
         // Commands stay whole, and have this test's long paths.
         let mut prose = report.lines().filter(|line| !line.contains("`imgbuild "));
         assert!(prose.all(|line| line.chars().count() <= 80), "{report}");
+        // The names in `pi-2node` are six columns longer.
+        let mut rows = report.lines().filter(|line| line.starts_with("etcd-"));
+        assert!(rows.all(|row| row.len() + 6 <= 80), "{report}");
         eprintln!("{verdict}");
         if verdict.contains(words) {
             Ok(report)
@@ -163,7 +166,6 @@ fn verdicts_lead_from_a_dead_disk_with_a_revoked_key_to_health() {
 fn assert_damage_is_named(members: &SmallMembers) {
     let (nodes, node) = (&members.nodes, MEMBERS[1]);
     let log = "/var/lib/etcd/member/wal/*.wal";
-    let change_value = format!("LC_ALL=C sed -i s/precious/worthles/ {log}");
     for (script, finding) in [
         (overwrite(DATABASE, 0, 8192), "its database is damaged"),
         (
@@ -174,7 +176,7 @@ fn assert_damage_is_named(members: &SmallMembers) {
             format!("truncate -s 12K {DATABASE}"),
             "its database is damaged",
         ),
-        (change_value, "its write-ahead log is damaged"),
+        (overwrite(log, 100, 16), "its write-ahead log is damaged"),
     ] {
         members.sh(
             node,

@@ -47,6 +47,21 @@ fn reissued_certificates_are_announced_only_in_the_last_year_of_the_old_ones() {
 }
 
 #[test]
+fn status_of_pis_that_are_off_fits_80_columns() {
+    let mut unshare = Command::new("unshare");
+    unshare.arg("--net").arg(imgbuild().get_program());
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "pi-2node");
+    let output = run(unshare
+        .arg("status")
+        .arg(recipe.file_name().unwrap())
+        .current_dir(&dir));
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert_says(&printed, &["controller-1 does not respond"]);
+    assert!(printed.lines().all(|line| line.len() <= 80), "{printed}");
+}
+
+#[test]
 fn nodes_that_never_ran_have_not_moved() {
     let dir = scratch();
     let in_dir = |line: &str| must(imgbuild().current_dir(&dir).args(line.split(' ')));

@@ -89,7 +89,7 @@ fn describe_tolerance(status: &messages::Status) -> String {
 /// The findings have the reason why a member does not respond.
 fn shorten_state(member: &messages::Member) -> &str {
     match member.state.as_str() {
-        STRANGER => "other cluster",
+        STRANGER => "not a member",
         _ if member.answer.is_none() => "no answer",
         state if state == MemberRole::Lost.as_str() => "no leader",
         state => state,

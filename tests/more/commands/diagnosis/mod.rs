@@ -175,7 +175,11 @@ fn cluster_in_a_different_network_is_unreachable() {
         let printed = String::from_utf8(output.stdout).unwrap();
         assert_says(&printed, &["the cluster is unreachable"]);
         assert!(!printed.contains("quorum"), "{printed}");
-        printed.contains("outside its subnet 10.40.0.0/24")
+        assert_says(
+            printed.lines().next_back().unwrap(),
+            &["not healthy: switch on"],
+        );
+        printed.contains("check the route to 10.40.0.0/24")
     };
     assert!(status("true"));
     assert!(!status("ip address add 10.40.0.1/24 dev lo"));
