@@ -190,6 +190,10 @@ fn assert_damage_is_named(members: &SmallMembers) {
         assert_eq!(members.sh(node, get), "precious\n");
     }
 
+    members.sh(node, "systemctl stop etcd");
+    follow_verdict(nodes, "imgbuild reboot ", "--yes");
+    nodes.wait_healthy();
+
     // New data would not help here.
     damage(members, node, &format!("chmod 0 {DATABASE}"));
     await_screen(nodes, node, "read the log");

@@ -20,6 +20,8 @@ pub enum CureOrder {
     Member,
     /// Defragmenting and restarts need all members.
     Quota,
+    /// etcd has failed or stopped on a member, so waiting does not help.
+    Failure,
     /// etcd does not work yet, for no known reason. Deploys wait for it.
     Startup,
     /// A change of a node's system, which may also repair its services.

@@ -3,6 +3,7 @@
 use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use super::recovery;
+use super::silence::await_etcd;
 use crate::diagnosis::{ClusterFault, Diagnosis};
 use crate::survey::Survey;
 
@@ -29,7 +30,7 @@ fn advise_on_fault(
             (choose_copy(), describe_choice(recipe))
         }
         ClusterFault::FailedWrite { member, .. } => (
-            CureOrder::Startup.read_log(member, "etcd"),
+            CureOrder::Failure.read_log(member, "etcd"),
             format!("check its log: `imgbuild logs {recipe} {member} etcd`"),
         ),
     };
@@ -81,7 +82,10 @@ pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Op
         (
             "no quorum: writes fail, and reads may return stale data".to_owned(),
             // Each member that is down has a finding of its own.
-            recovery::await_quorum(),
+            match &survey.members[..] {
+                [only] => await_etcd(&only.name),
+                _ => recovery::await_quorum(),
+            },
             "bring back the members that are down",
         )
     } else if let Some(subnet) = expected.foreign_subnet {

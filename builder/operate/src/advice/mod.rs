@@ -306,9 +306,14 @@ fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::Endpoint;
+    use crate::node::NodeProblem;
     use imgbuild_base::Epoch;
     use imgbuild_engine::project::upkeep::MaintenanceHints;
     use std::collections::BTreeMap;
+
+    const REJECTED_BY_0_6_0: &str = "problem restarting etcd.service\noutput the cluster already exists \
+        without this node: run 'imgbuild member NAME add', or 'replace' for a new disk";
 
     static UPKEEP: MaintenanceHints = MaintenanceHints {
         builtin: None,
@@ -416,6 +421,65 @@ mod tests {
         };
         assert!(about("a ").contains("secret fingerprint home"), "{all:?}");
         assert!(about("b ").contains("its power"), "{all:?}");
+    }
+
+    /// Returns the cure for silent members whose nodes have these reports. `off` stands for no reply, and
+    /// `problem` for that line of `problems`.
+    fn find_cure(reports: &[&str]) -> String {
+        let mut survey = Survey::default();
+        let mut nodes = BTreeMap::new();
+        for (name, report) in ["a", "b", "c"].into_iter().zip(reports) {
+            survey.members.push(SurveyedMember {
+                name: name.to_owned(),
+                endpoint: Some(Endpoint::loopback(1)),
+                listed: None,
+                answer: Err("no route to host".to_owned()),
+            });
+            let mut state = NodeState::parse(report).unwrap();
+            state.problems = NodeProblem::parse_list(report.strip_prefix("problem ").unwrap_or(""));
+            state.etcd_start.read_problems(&state.problems);
+            if *report != "off" {
+                nodes.insert(name.to_owned(), Ok(state));
+            }
+        }
+        let all = advice(&survey.into(), expected(&nodes));
+        choose_cure(&all).unwrap().step.clone()
+    }
+
+    #[test]
+    fn cure_loses_as_little_data_as_possible() {
+        let (waits, damaged) = ("etcd-awaits a has-data", "etcd-damaged-database");
+        let with_snapshot = |age: u32| format!("{damaged}\nsnapshot local {age}");
+        let full = format!("{damaged}\nstate 900000000 0");
+        for (reports, step) in [
+            (&["", waits][..], "run `imgbuild member NAME replace b`"),
+            (&[damaged, ""], "run `imgbuild member NAME replace a`"),
+            (&[damaged, "off"], "switch on b"),
+            (&["", &full], "delete unneeded files in /var on b"),
+            (&["", waits, damaged], "restore NAME --from-survivor`"),
+            (&["", waits, "off"], "switch on c"),
+            (&["", "", damaged], "wait for the members to meet"),
+            (
+                &["etcd-awaits b silent", ""],
+                "wait for the members to meet",
+            ),
+            (&[&with_snapshot(9), &with_snapshot(5)], "--from-member b`"),
+            (&[&with_snapshot(9), "etcd-damaged-log"], "--from-survivor`"),
+            (&[damaged], "restore a snapshot of your own"),
+            (&["", REJECTED_BY_0_6_0], "replace b`"),
+            (&[""], "wait for etcd on a"),
+            (
+                &["", "problem restarting etcd.service"],
+                "logs NAME b etcd`",
+            ),
+            (
+                &["", "stopped etcd.service"],
+                "run `imgbuild reboot NAME b`",
+            ),
+        ] {
+            let found = find_cure(reports);
+            assert!(found.contains(step), "{reports:?}: {found}");
+        }
     }
 
     fn with_protocol(version: u32) -> NodeState {

@@ -66,7 +66,7 @@ fn advise_on_problem(name: &str, problem: &NodeProblem, recipe: &str) -> Advice 
 
 fn cure_problem(name: &str, problem: &NodeProblem) -> Cure {
     if problem.is_of_etcd_unit() {
-        CureOrder::Startup.read_log(name, "etcd")
+        CureOrder::Failure.read_log(name, "etcd")
     } else if problem.kind.is_unit() {
         CureOrder::Service.read_log(name, &problem.subject)
     } else if problem.is_still_booting() {

@@ -4,7 +4,7 @@ use super::certificates;
 use super::cure::{Cure, CureOrder};
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::api::is_connection_refused;
-use crate::node::QueryFailure;
+use crate::node::{ETCD_UNIT, QueryFailure};
 use crate::survey::{Survey, SurveyedMember};
 
 pub(super) fn advise_on_member(
@@ -40,7 +40,10 @@ fn explain_silence(
         Some(Ok(_)) if survey.lacks(member) => {
             CureOrder::Member.run(format!("member NAME add {name}"))
         }
-        Some(Ok(state)) if state.is_etcd_failing() => CureOrder::Startup.read_log(name, "etcd"),
+        Some(Ok(state)) if state.is_etcd_failing() => CureOrder::Failure.read_log(name, "etcd"),
+        Some(Ok(state)) if state.stopped.contains(ETCD_UNIT) => {
+            CureOrder::Failure.run(format!("reboot NAME {name}"))
+        }
         Some(Ok(_)) => await_etcd(name),
         _ => cure_outage(name, reason),
     };

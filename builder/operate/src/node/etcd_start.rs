@@ -53,7 +53,7 @@ impl EtcdStart {
     }
 
     /// Agents before protocol 11 do not report a new disk, but pass on the message of `founding`.
-    pub(super) fn read_problems(&mut self, problems: &[NodeProblem]) {
+    pub(crate) fn read_problems(&mut self, problems: &[NodeProblem]) {
         let of_etcd = problems.iter().filter(|problem| problem.is_of_etcd_unit());
         let mut lines = of_etcd.flat_map(|problem| &problem.output);
         if !self.is_explained() && lines.any(|line| line.starts_with(REJECTION)) {

@@ -53,6 +53,7 @@ pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
 pub use mark::DataTag;
 pub use parallel::{NodeReplies, QueryFailure, query_health};
 pub(crate) use parallel::{describe_failure, query_each};
+pub(crate) use problem::ETCD_UNIT;
 pub use problem::{NodeProblem, ProblemKind};
 pub(crate) use protection::node_layer_dir;
 pub use protection::{DbUpdate, Protection};

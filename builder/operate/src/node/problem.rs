@@ -3,6 +3,8 @@
 use imgbuild_base::Untrusted;
 use std::fmt;
 
+pub(crate) const ETCD_UNIT: &str = "etcd.service";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProblemKind {
     FailedUnit,
@@ -89,7 +91,7 @@ impl NodeProblem {
     }
 
     pub(crate) fn is_of_etcd_unit(&self) -> bool {
-        self.kind.is_unit() && self.subject == "etcd.service"
+        self.kind.is_unit() && self.subject == ETCD_UNIT
     }
 
     pub(crate) fn is_still_booting(&self) -> bool {

@@ -175,11 +175,7 @@ fn cluster_in_a_different_network_is_unreachable() {
         let printed = String::from_utf8(output.stdout).unwrap();
         assert_says(&printed, &["the cluster is unreachable"]);
         assert!(!printed.contains("quorum"), "{printed}");
-        assert_says(
-            printed.lines().next_back().unwrap(),
-            &["not healthy: switch on"],
-        );
-        printed.contains("check the route to 10.40.0.0/24")
+        printed.ends_with("check the route to 10.40.0.0/24\n")
     };
     assert!(status("true"));
     assert!(!status("ip address add 10.40.0.1/24 dev lo"));
