@@ -78,7 +78,11 @@ fn provide_programs<const N: usize>(
     dir: &Path,
 ) -> Result<[Command; N], AnyError> {
     let source = source.ok_or_else(|| unavailable_error("the recipe has no etcd"))?;
-    let etcd = match lock.etcd(source).map_err(unavailable_error)? {
+    // After an edit that is not locked, the cluster still runs the lock's etcd.
+    let locked = lock
+        .etcd(source)
+        .unwrap_or_else(|_| lock.pinned_etcds().next());
+    let etcd = match locked {
         None => return install_debian_programs(client, lock, names, dir),
         Some(EtcdLock::Release(locked)) => EtcdLock::Release(client.pin_release(locked)?),
         Some(compiled @ EtcdLock::Build(_)) => compiled.clone(),

@@ -71,9 +71,14 @@ impl LeaderDatabase {
         let wanted = self.size + budget::log_file().get();
         if free < wanted {
             let [free, wanted] = [free, wanted].map(ByteSize::bytes);
+            let remedy = if state.space.has_former_data {
+                "Remove its former data with `imgbuild restore NAME --clean-up`"
+            } else {
+                enlarge
+            };
             return refuse(
                 format!("its disk has {free} free, and needs {wanted}"),
-                enlarge,
+                remedy,
             );
         }
         Ok(())

@@ -113,6 +113,12 @@ fn full_database_of_one_member_is_restored_and_undone() {
     let members = start_full(1);
     assert_restores_and_undoes(&members, &[FIRST]);
 
+    // An edit that is not locked must not keep this machine from unpacking the snapshot.
+    replace_in(
+        &members.recipe,
+        "version = \"3.6.16\"",
+        "version = \"3.6.17\"",
+    );
     // The power fails after the present data is deleted.
     must(&mut members.nodes.imgbuild("snapshot full.db"));
     members.sh(FIRST, "PATIENT_ETCDCTL=yes etcdctl del data/2");
@@ -145,6 +151,10 @@ fn full_database_of_three_members_is_restored_and_undone() {
         assert_eq!(read_key(&members, node, "data/2").len(), 100 * KB);
         assert_eq!(members.sh(node, QUOTA), quota);
     }
+
+    let printed = must_print(&mut members.nodes.imgbuild("member replace etcd-2 --yes"));
+    assert_says(&printed, &["former-etcd-2-"]);
+    assert_eq!(members.sh("etcd-2", LIST_DATA), NO_FORMER_DATA);
 }
 
 #[test]

@@ -244,6 +244,7 @@ fn json_output_of_every_command_matches_the_schema() {
         "member",
         "restore",
         "member-snapshots",
+        "former-data",
         "reboot",
         "shutdown",
         "replace-disk",
