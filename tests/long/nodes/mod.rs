@@ -15,5 +15,6 @@ mod packages;
 mod screens;
 mod services;
 mod ssh;
+mod sshd_settings;
 mod state;
 mod workloads;

@@ -18,6 +18,7 @@ DenyUsers root *-*
 DenyGroups root
 AuthenticationMethods publickey,publickey
 ForceCommand echo forced
+ChannelTimeout session=1h
 ChrootDirectory /nowhere
 MaxSessions 0
 RefuseConnection yes

@@ -26,6 +26,7 @@ use std::net::SocketAddr;
 
 const DEFAULTS: &str = include_str!("../../../../overlays/node/sshd.conf");
 const EARLY_BINDING: &str = include_str!("../../../../overlays/node/sshd-sysctl.conf");
+const DEPLOY_PAM: &str = include_str!("../../../../overlays/node/sshd-deploy.pam");
 const DEPLOY_BLOCK: Template = overlay!("node/sshd-deploy.conf");
 
 const CONFIG: &str = "etc/ssh/sshd_config";
@@ -52,15 +53,15 @@ pub(crate) const AGENT: &str = "/usr/lib/imgbuild/agent";
 
 /// Values that undo settings which would get in the way of a deploy. Each is written only if the
 /// recipe uses its keyword, since older versions of sshd do not support all of them.
-const NEUTRAL: [(&str, &str); 13] = [
+const NEUTRAL: [(&str, &str); 12] = [
     ("Banner", "none"),
-    ("ChannelTimeout", "none"),
+    // In a `Match` block, `none` makes sshd end every connection.
+    ("ChannelTimeout", "global=0"),
     ("ChrootDirectory", "none"),
     ("ClientAliveCountMax", "3"),
     ("ClientAliveInterval", "15"),
     ("MaxAuthTries", "6"),
     ("MaxSessions", "10"),
-    ("PAMServiceName", "sshd"),
     ("PubkeyAuthOptions", "none"),
     ("RefuseConnection", "no"),
     // In a `Match` block, sshd takes `none` for the name of a missing file, and refuses every key.
@@ -300,11 +301,29 @@ impl<'a> SshdConfig<'a> {
         // It comes last, so that UID 0 is still shown as root. `*` needs no entry in shadow(5).
         let entry = format!("{DEPLOY_USER}:*:0:0:imgbuild deploy:/root:/bin/sh\n");
         layer.set_text(PASSWD, users.unwrap_or_default() + &entry)?;
-        let neutral: Vec<String> = NEUTRAL
+        let mut neutral: Vec<String> = NEUTRAL
             .iter()
             .filter(|(keyword, _)| self.first_setting(keyword).is_some())
             .map(|(keyword, value)| format!("{keyword} {value}"))
             .collect();
+        let pam = self.first_setting("UsePAM");
+        let pam = pam.filter(|setting| !setting.value().eq_ignore_ascii_case("no"));
+        let has_modules = || {
+            below
+                .entries()
+                .any(|(path, _)| path.name() == "pam_permit.so")
+        };
+        if let Some(setting) = pam.filter(|_| !has_modules()) {
+            return Err(setting.error(
+                "would refuse every login, because the image has no PAM modules",
+                "remove the line, or add \"libpam-runtime\" to `image.packages`",
+            ));
+        }
+        // imgbuild itself turns PAM on for the recipe's users.
+        if pam.or(self.first_setting("PAMServiceName")).is_some() {
+            neutral.push(format!("PAMServiceName {DEPLOY_USER}"));
+            layer.add_text(&format!("etc/pam.d/{DEPLOY_USER}"), DEPLOY_PAM.to_owned())?;
+        }
         let values = context! { user => DEPLOY_USER, agent => AGENT, keys => DEPLOY_KEYS, neutral };
         layer.add_text(DEPLOY_CONFIG, DEPLOY_BLOCK.render(values)?)?;
         layer.add_file(DEPLOY_KEYS, 0o600, Owner::ROOT, key.to_owned())

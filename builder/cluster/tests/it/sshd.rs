@@ -66,6 +66,7 @@ fn rejects_settings_that_would_lock_deploy_out() {
             "allow curve25519",
         ),
         ("Ciphers aes256-ctr\nMACs hmac-md5", "allow hmac-sha2-256"),
+        ("UsePAM yes", "libpam-runtime"),
         ("Match User anna\nPort 2222", "above the first Match"),
         (
             "AuthenticationMethods publickey,password",
