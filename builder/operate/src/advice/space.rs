@@ -6,8 +6,9 @@ use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::diagnosis::Diagnosis;
 use crate::node::{EtcdDisk, KernelShortage, NodeSpace, NodeState, Quota, QuotaLimit, RamDisk};
 use crate::survey::SurveyedMember;
-use imgbuild_base::ByteSize;
+use imgbuild_base::{Arch, ByteSize};
 use imgbuild_cluster::budget::{self, DiskBudget};
+use imgbuild_recipe::resolved::Tuning;
 use std::path::Path;
 
 const MIB: u64 = 1 << 20;
@@ -287,12 +288,23 @@ pub(super) fn find_quota(name: &str, expected: ExpectedCluster<'_>) -> Option<Qu
     expected.nodes.get(name)?.as_ref().ok()?.space.quota
 }
 
+/// Whether a 32-bit member keeps the recipe from raising the quota.
+fn has_largest_quota(name: &str, expected: ExpectedCluster<'_>) -> bool {
+    let mut states = expected.nodes.values().flatten();
+    states.any(|state| state.arch == Some(Arch::Armhf) && state.space.quota.is_some())
+        && find_quota(name, expected)
+            .is_some_and(|quota| quota.bytes >= Tuning::LARGEST_QUOTA_32.get())
+}
+
 /// For a database that is full of live data.
 pub(super) fn cure_quota(name: &str, expected: ExpectedCluster<'_>) -> Cure {
     CureOrder::Quota.act(
         match find_quota(name, expected).map(|quota| quota.limited_by) {
             Some(QuotaLimit::Disk) => format!("enlarge the disk of {name}, and reboot it"),
             Some(QuotaLimit::Memory) => format!("restart {name} with more memory"),
+            _ if has_largest_quota(name, expected) => {
+                "delete keys: armhf allows no larger quota".to_owned()
+            }
             _ => "raise etcd.quota in the recipe, and deploy".to_owned(),
         },
     )
@@ -305,13 +317,17 @@ pub(super) fn describe_quota_remedy(
     yes: &str,
 ) -> String {
     let recipe = expected.recipe;
+    let delete = format!("delete unneeded keys, then `imgbuild defrag {recipe} --compact{yes}`");
+    if has_largest_quota(name, expected) {
+        return delete;
+    }
     let deploy = format!("raise etcd.quota and `imgbuild deploy {recipe}{yes}`");
     let raise = match find_quota(name, expected).map(|quota| quota.limited_by) {
         Some(QuotaLimit::Disk | QuotaLimit::Memory) => cure_quota(name, expected).step,
         Some(QuotaLimit::Recipe | QuotaLimit::Default) => deploy,
         None => format!("enlarge the disk and reboot, or if it has space, {deploy}"),
     };
-    format!("{raise}; or delete unneeded keys, then `imgbuild defrag {recipe} --compact{yes}`")
+    format!("{raise}; or {delete}")
 }
 
 #[cfg(test)]
