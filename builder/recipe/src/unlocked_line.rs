@@ -29,7 +29,14 @@ impl fmt::Display for UnlockedLine {
 impl RecipeSource {
     /// Finds the line of each difference, in the recipe or the files that it extends or includes.
     /// Those without a line come last.
-    pub fn locate_differences(&self, differences: Vec<InputDifference>) -> Vec<UnlockedLine> {
+    pub fn locate_differences(&self, mut differences: Vec<InputDifference>) -> Vec<UnlockedLine> {
+        // A first package brings the Essential ones, even with `essential = false`.
+        if differences
+            .iter()
+            .any(|difference| difference.key.ends_with(".packages"))
+        {
+            differences.retain(|difference| !difference.key.ends_with("image.essential"));
+        }
         let (checker, chain) = (Checker::default(), ExtendsChain::default());
         let file_name = self.file_name();
         let mut offsets = KeyOffsets::default();

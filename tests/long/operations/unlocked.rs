@@ -1,7 +1,6 @@
 //! Operates a cluster whose recipe has edits that are not locked.
 
 use crate::support::fixtures::inputs::{assert_says, replace_in};
-use crate::support::nodes::containers::eventually;
 use crate::support::nodes::small_members::SmallMembers;
 use crate::support::{must, must_fail, scratch};
 use std::path::Path;
@@ -80,10 +79,7 @@ fn commands_that_build_nothing_ignore_unlocked_edits() {
         let value = members.sh(node, "etcdctl get --print-value-only /app/key");
         assert_eq!(value, "saved\n");
     }
-    eventually("a verdict", || {
-        let status = members.status();
-        status.contains("tolerates").then_some(()).ok_or(status)
-    });
+    nodes.wait_healthy();
     imgbuild("shutdown --confirm vm-3node");
     assert_eq!(read_lock(), lock);
 }

@@ -7,7 +7,7 @@ use super::request::load_project;
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::terminal::Terminal;
-use imgbuild_base::{ByteSize, Failure, Untrusted, counted};
+use imgbuild_base::{ByteSize, Failure, Untrusted, counted, quoted};
 use imgbuild_engine::preview::revision::Revision;
 use imgbuild_engine::project::Project;
 use imgbuild_operate::deploy::DeployEffect;
@@ -28,7 +28,8 @@ pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) ->
         terminal.events(),
     );
     let rev = args.rev.as_deref().unwrap_or("HEAD");
-    let new = load_project(terminal, args.other.as_ref().unwrap_or(&args.name))?;
+    let name = args.other.as_ref().unwrap_or(&args.name);
+    let new = load_project(terminal, name)?;
     let (first, revision, pairing) = if args.other.is_some() {
         (Project::find(&args.name)?, None, Pairing::ByNameOrOrder)
     } else {
@@ -49,7 +50,7 @@ pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) ->
     }
     let old = built.as_ref().map_or(old, |built| &built.project);
     let changes = diff::compare([old.clone(), new], pairing, &resources, &events)?;
-    terminal.print_result(format_diff(&changes, args.all).trim_start());
+    terminal.print_result(format_diff(&changes, name, args.all).trim_start());
     terminal.print_json(&Message::Diff((&changes).into()));
     if args.exit_code && changes.differs() {
         return Err(Failure::Difference.error("the two states differ"));
@@ -57,7 +58,7 @@ pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) ->
     Ok(())
 }
 
-fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
+fn format_diff(diff: &ClusterDiff, recipe: &str, shows_all: bool) -> String {
     let section = |title, list: &dyn Fn(&NodeDiff) -> Vec<String>| {
         format_sections(
             title,
@@ -87,7 +88,7 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
     text += &section("changes on", &|node| list_changes(node, shows_all));
     text += &match &diff.unlocked {
         None => section("a deploy to", &list_effects),
-        Some(unlocked) => format_unlocked(unlocked),
+        Some(unlocked) => format_unlocked(unlocked, &quoted(recipe)),
     };
     if !diff.differs() {
         text += "\nno changes";
@@ -106,7 +107,7 @@ fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
     text
 }
 
-fn format_unlocked(unlocked: &UnlockedChanges) -> String {
+fn format_unlocked(unlocked: &UnlockedChanges, recipe: &str) -> String {
     let lines = unlocked.lines.iter();
     let lines: String = lines
         .map(|line| format!("\n  {}", Untrusted(line)))
@@ -123,7 +124,7 @@ fn format_unlocked(unlocked: &UnlockedChanges) -> String {
     };
     format!(
         "\n\nnot locked:{lines}\n\nnot compared: {missing}\n\
-         `imgbuild lock --dry-run` lists the packages; after `imgbuild lock`, this command shows everything"
+         `imgbuild lock {recipe} --dry-run` lists the packages. Lock them to compare everything"
     )
 }
 

@@ -67,14 +67,19 @@ impl<'a> Reporter<'a> {
         args: &'a ClusterArgs,
         cluster: &'a ClusterConnection,
     ) -> Result<Self> {
-        let project = Project::find(&args.name)?;
+        let mut project = Project::find(&args.name)?;
+        let built = find_built_layers(global, &project).unwrap_or_default();
+        let lock = project.existing_lock().ok();
+        if let Some(lock) = &lock {
+            lock.inputs.revert_unlocked(&mut project.recipe);
+        }
         Ok(Self {
             cluster,
             name: &args.name,
             global,
-            lock: project.existing_lock().ok(),
+            lock,
             out: args.out.clone().unwrap_or_else(|| project.out_path()),
-            built: find_built_layers(global, &project).unwrap_or_default(),
+            built,
             invocation: terminal.invocation().for_verdict(args.out.as_deref()),
             project,
         })

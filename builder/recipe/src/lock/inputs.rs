@@ -5,7 +5,7 @@ use crate::resolved::{
     BaseSpec, Board, ClusterRole, Encryption, EtcdSource, EtcdSourceKind, Firmware, Machine,
     Recipe, RunMode, SecureBoot, Suite,
 };
-use imgbuild_base::credentials;
+use imgbuild_base::{TreePath, credentials};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -35,6 +35,21 @@ fn format_value(value: &Option<String>) -> String {
         Some(value) => format!("{value:?}"),
         None => "absent".to_owned(),
     }
+}
+
+/// Debian's binaries have a different default directory than upstream's.
+fn revert_binaries(source: &mut EtcdSource, bin_dir: &mut TreePath, locked: Option<EtcdSource>) {
+    let Some(locked) = locked else { return };
+    let usual_dir = |source| match source {
+        EtcdSource::Debian => "usr/bin",
+        EtcdSource::Release { .. } | EtcdSource::Build { .. } => "usr/local/bin",
+    };
+    if bin_dir.as_str() == usual_dir(*source)
+        && let Ok(dir) = TreePath::new(usual_dir(locked))
+    {
+        *bin_dir = dir;
+    }
+    *source = locked;
 }
 
 impl LockInputs {
@@ -205,14 +220,16 @@ impl LockInputs {
             let source = self.find_etcd_source(node.name.as_str());
             match &mut node.part {
                 ClusterRole::Member(member) => {
-                    member.etcd.source = source.unwrap_or(member.etcd.source);
+                    revert_binaries(&mut member.etcd.source, &mut member.etcd.bin_dir, source);
                     member.etcd.run = match (has_new_mode, had_pods) {
                         (false, _) => member.etcd.run,
                         (true, true) => RunMode::StaticPod,
                         (true, false) => RunMode::Service,
                     };
                 }
-                ClusterRole::Client { etcd } => etcd.source = source.unwrap_or(etcd.source),
+                ClusterRole::Client { etcd } => {
+                    revert_binaries(&mut etcd.source, &mut etcd.bin_dir, source)
+                }
                 ClusterRole::None {} => {}
             }
         }

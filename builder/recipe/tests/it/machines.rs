@@ -251,3 +251,25 @@ fn quota_that_armhf_cannot_defragment_is_lowered_for_all_members() {
         assert_eq!(recipe.warnings.iter().any(warns), is_lowered, "{quota}");
     }
 }
+
+#[test]
+fn unlocked_edits_of_etcd_and_protection_are_reverted_for_running_nodes() {
+    let states = [
+        ("etcd.source = 'debian'", ""),
+        ("etcd.version = '3.6.14'", ""),
+        ("etcd.source = 'build'", "etcd.version = '3.5.21'"),
+    ];
+    for (shared, own) in states {
+        let locked = load_mixed(shared, own);
+        for (shared, own) in states {
+            let protected = format!("image.secure_boot = 'own'\nimage.encrypt = 'key'\n{shared}");
+            let mut edited = load_mixed(&protected, own);
+            LockInputs::of(&locked).revert_unlocked(&mut edited);
+            assert_eq!(edited.image.secure_boot, locked.image.secure_boot);
+            for (edited, locked) in edited.nodes.iter().zip(&locked.nodes) {
+                assert_eq!(edited.etcd_binaries(), locked.etcd_binaries());
+                assert_eq!(edited.image.encrypt, locked.image.encrypt);
+            }
+        }
+    }
+}
