@@ -8,6 +8,7 @@ use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::servers::debian_archive::now;
 use crate::support::{build, imgbuild, must, must_fail, repository, run, scratch};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
@@ -113,15 +114,20 @@ impl Cluster {
         assert_eq!(self.list_starts(), starts);
     }
 
-    /// Runs `renew` on a machine whose clock is wrong, and returns the error.
-    fn fail_to_renew_at(&self, offset: &str) -> String {
-        let (renew, lock) = (self.nodes.imgbuild("renew --yes"), self.read_lock());
+    /// Returns a command line of imgbuild for a machine whose clock is wrong by `offset`.
+    fn imgbuild_at(&self, offset: &str, line: &str) -> Command {
         let mut faked = self.nodes.project_command("faketime");
         faked.args(["-m", "--exclude-monotonic", "-f", offset]);
-        let error = must_fail(
-            faked.args(renew.get_args().skip_while(|word| *word != "--").skip(1)),
-            9,
-        );
+        let plain = self.nodes.imgbuild(line);
+        faked.args(plain.get_args().skip_while(|word| *word != "--").skip(1));
+        faked
+    }
+
+    /// Returns the error.
+    #[track_caller]
+    fn fail_to_renew_at(&self, offset: &str) -> String {
+        let lock = self.read_lock();
+        let error = must_fail(&mut self.imgbuild_at(offset, "renew --yes"), 9);
         assert_eq!(self.read_lock(), lock);
         error
     }
@@ -292,6 +298,10 @@ fn clock_of_a_time_server_is_left_alone() {
     let error = cluster.fail_to_renew_at("+365d");
     assert_says(&error, &["setting the clock of etcd-0 forward by 36"]);
     cluster.on_all("rm /run/clock");
+    assert_says(
+        &cluster.fail_to_renew_at("-4000d"),
+        &["already expired on etcd-0"],
+    );
 
     let marker = "/run/systemd/timesync/synchronized";
     cluster.on_all(&format!("install -D /dev/null {marker}"));
@@ -305,8 +315,10 @@ fn clock_of_a_time_server_is_left_alone() {
 
     cluster.use_released_agent();
     cluster.on_all(&format!(
-        "rm {marker}; systemd-run --wait --unit=chrony echo Selected source 10.40.0.1; journalctl --sync"
+        "rm {marker}; systemd-run --service-type=oneshot --unit=chrony echo Selected source 10.40.0.1; journalctl --sync"
     ));
     assert_says(&cluster.fail_to_renew_at("+365d"), &refusal);
+    // The node's time server may be the one that is wrong.
+    must(&mut cluster.imgbuild_at("-365d", "renew --yes --ignore-unhealthy etcd-0"));
     cluster.on_all("test ! -e /run/clock; etcdctl put key value");
 }

@@ -2,12 +2,10 @@
 //! that leaves the nodes unlike.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, small_copy};
-use crate::support::fixtures::old_lock::{DAY, set_epoch};
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::terminal::run_on_terminal;
-use crate::support::servers::debian_archive::now;
-use crate::support::{build, must, must_fail, repository, run, scratch};
+use crate::support::{build, imgbuild, must, must_fail, repository, run, scratch};
 use std::process::Command;
 
 #[test]
@@ -58,13 +56,11 @@ fn plan_shows_an_older_lock_and_refuses_a_different_machine() {
     must(&mut nodes.imgbuild("deploy --allow-older-lock"));
     assert_eq!(generation("etcd-1"), "2\n");
 
-    set_epoch(&lock, now() + DAY);
+    // Newer certificates do not make up for older packages.
+    must(imgbuild().args(["lock", "--renew"]).arg(&recipe));
     sh(
         "etcd-0",
-        &format!(
-            "echo {} >/usr/lib/imgbuild/packages-locked",
-            now() + 2 * DAY
-        ),
+        "cd /usr/lib/imgbuild; echo $(($(cat certificates-from) + 3600)) >packages-locked",
     );
     assert_says(&stderr("deploy --dry-run"), &["older than that of etcd-0"]);
     fs_err::write(&lock, before_renewal).unwrap();
