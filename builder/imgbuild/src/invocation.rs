@@ -133,7 +133,9 @@ impl CliInvocation {
         }
         for argument in grammar.get_arguments() {
             let id = argument.get_id().as_str();
-            let place = PLACES.into_iter().find(|place| *place == id);
+            // A restore keeps its record and its copies there, which the next one must find.
+            let own = (grammar.get_name() == "restore").then_some("out");
+            let place = PLACES.into_iter().chain(own).find(|place| *place == id);
             let (Some(place), Some(long)) = (place, argument.get_long()) else {
                 continue;
             };

@@ -106,7 +106,7 @@ fn snapshot_on_the_last_disk_is_listed_and_restored() {
         &must(&mut nodes.imgbuild("restore --list")),
         &[
             "etcd-0/2026-01-01T040000Z",
-            "--from-member etcd-0/2026-01-02T040506Z`",
+            "--from-member etcd-0/2026-01-02T040506Z --out ",
         ],
     );
     nodes.switch_on("etcd-2");

@@ -179,7 +179,7 @@ fn practice_has_its_own_word_and_can_be_undone(nodes: &Machines, out: &Path) {
     );
     let printed = must(&mut restore(own, "-run"));
     let undo = out.join("practice-before-restore.db").display().to_string();
-    assert_says(&printed, &[" UTC, revision ", &format!("{undo}`")]);
+    assert_says(&printed, &[" UTC, revision ", &format!("{undo} --out ")]);
     assert_eq!(keys(nodes), [""; 0]);
     drop(running);
     must(&mut restore(&undo, ""));
