@@ -4,9 +4,9 @@ mod pair;
 mod users;
 
 use crate::support::fixtures::inputs::replace_in;
-use crate::support::must;
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::nodes::small_members::SmallMembers;
+use crate::support::{imgbuild, must};
 use std::path::Path;
 
 fn describe_user(name: &str) -> String {
@@ -22,8 +22,7 @@ fn use_debians_etcd(recipe: &Path) {
     let (_, rest) = compiled.split_once("source = ").unwrap();
     let (source, _) = rest.split_once("\n\n").unwrap();
     replace_in(recipe, source, "'debian'");
-    let mut lock = crate::support::imgbuild();
-    must(lock.arg("lock").arg(recipe));
+    must(imgbuild().arg("lock").arg(recipe));
 }
 
 impl SmallMembers {

@@ -2,10 +2,10 @@
 
 use super::{add_user, use_debians_etcd};
 use crate::support::fixtures::inputs::{assert_says, first_nodes, replace_in};
-use crate::support::must_fail;
 use crate::support::nodes::client::{Client, ClientLimits};
 use crate::support::nodes::containers::eventually;
 use crate::support::nodes::small_members::SmallMembers;
+use crate::support::{must_fail, run};
 use imgbuild_operate::api::{Credentials, EtcdClient};
 use std::path::Path;
 use std::process::Stdio;
@@ -128,11 +128,9 @@ fn loses_no_write(edit: fn(&Path)) {
     let check = cut_while_writing(&members, leader, &[follower]);
     members.insert_spare_disk(follower);
     interrupt_replacement(&members, follower);
-    let again = crate::support::run(
-        &mut members
-            .nodes
-            .imgbuild(&format!("member replace {follower}")),
-    );
+    let again = run(&mut members
+        .nodes
+        .imgbuild(&format!("member replace {follower}")));
     let is_done = String::from_utf8_lossy(&again.stderr).contains("nothing is left to do");
     assert!(again.status.success() || is_done, "{again:?}");
     members.sh(follower, &check);

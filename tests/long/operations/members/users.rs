@@ -3,7 +3,7 @@
 use super::{add_user, describe_user};
 use crate::support::fixtures::inputs::{assert_says, files_below, replace_in};
 use crate::support::nodes::small_members::SmallMembers;
-use crate::support::{must, must_fail, repository};
+use crate::support::{must_fail, repository, run};
 
 const PAIR: [&str; 2] = ["etcd-0", "etcd-1"];
 
@@ -77,14 +77,15 @@ fn refuses_released_agent(members: &SmallMembers, node: &str) {
         let path = file.strip_prefix(&released).unwrap().display();
         let script = format!("cat >/usr/lib/imgbuild/{path}");
         let input = fs_err::File::open(&file).unwrap().into_file();
-        must(members.nodes.shell(node, &script).stdin(input));
+        let copied = members.nodes.shell(node, &script).stdin(input).status();
+        assert!(copied.unwrap().success());
     }
     let list = || members.sh("etcd-0", "etcdctl member list");
     let before = list();
     let mut replace = members.nodes.imgbuild(&format!("member replace {node}"));
     assert_says(
         &must_fail(&mut replace, 9),
-        &["0.6.0", "`imgbuild flash", node],
+        &["0.6.0", "imgbuild flash ", node],
     );
     assert_eq!(list(), before);
 }
@@ -120,7 +121,7 @@ fn restore_applies_one_list() {
     let mut restore = members
         .nodes
         .imgbuild("restore saved.db --confirm vm-3node");
-    let output = crate::support::run(&mut restore);
+    let output = run(&mut restore);
     assert!(output.status.success(), "{output:?}");
     let shown = String::from_utf8_lossy(&output.stderr);
     assert_says(&shown, &["gets the checkout's: root, ", ", checkout"]);
