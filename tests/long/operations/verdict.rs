@@ -173,7 +173,7 @@ fn assert_damage_is_named(members: &SmallMembers) {
             "its database is damaged",
         ),
         (
-            format!("truncate -s 12K {DATABASE}"),
+            format!("truncate -s 100 {DATABASE}"),
             "its database is damaged",
         ),
         (overwrite(log, 100, 16), "its write-ahead log is damaged"),
