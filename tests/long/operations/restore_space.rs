@@ -271,4 +271,5 @@ fn survivor_without_keys_is_restored() {
         &["may be missing", " replace etcd-1", "loses nothing"],
     );
     members.nodes.wait_healthy();
+    assert_eq!(members.sh("etcd-1", LIST_DATA), NO_FORMER_DATA);
 }
