@@ -1,7 +1,7 @@
 //! Troubles that leave every disk its data.
 
 use super::Drill;
-use crate::support::fixtures::inputs::{assert_says, replace_in};
+use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::old_lock::install_expired_certificates;
 use crate::support::nodes::past::Past;
 use crate::support::{boot_range, must};
@@ -52,8 +52,7 @@ fn switch_off_majority(past: &Past, round: usize) {
 
 fn roll_back(past: &Past, round: usize) {
     let file = format!("\n[[file]]\npath = '/etc/broken'\ncontent = '{round}'\nrestart = []\n");
-    let text = fs_err::read_to_string(&past.recipe).unwrap();
-    fs_err::write(&past.recipe, text + &file).unwrap();
+    past.commit_edit(|text| format!("{text}{file}"));
     past.type_command("imgbuild deploy NAME");
     let count_broken = || {
         let has_file = |node: &&&str| past.nodes.root(node).join("etc/broken").exists();
@@ -63,7 +62,7 @@ fn roll_back(past: &Past, round: usize) {
 
     past.type_command("imgbuild deploy NAME --rollback");
     assert_eq!(count_broken(), 0);
-    replace_in(&past.recipe, &file, "");
+    past.commit_edit(|text| text.replace(&file, ""));
 }
 
 fn renew_expired_certificates(past: &Past, round: usize) {
@@ -77,14 +76,14 @@ fn renew_expired_certificates(past: &Past, round: usize) {
         past.sh(node, "systemctl --no-block restart etcd");
     }
     assert_eq!(past.follow_status(), ["renew"]);
+    past.commit_lock();
 }
 
 fn move_nodes(past: &Past, round: usize) {
     let mut prefixes = ["\"10.40.0.1", "\"10.40.0.2"];
     prefixes.rotate_left(round);
     let [old, new] = prefixes.map(|prefix| format!("address = {prefix}"));
-    let text = fs_err::read_to_string(&past.recipe).unwrap();
-    fs_err::write(&past.recipe, text.replace(&old, &new)).unwrap();
+    past.commit_edit(|text| text.replace(&old, &new));
     assert_eq!(past.follow_status(), ["deploy"]);
 }
 
@@ -119,7 +118,9 @@ fn replace_keys(past: &Past, _: usize) {
         past.etcdctl("thief", node, "endpoint health --command-timeout=5s")
     };
     past.type_command("imgbuild renew NAME --ca");
+    past.commit_lock();
     past.type_command("imgbuild renew NAME --ca --finish");
+    past.commit_lock();
     for node in past.members {
         assert_says(&steal(node).unwrap_err(), &["unhealthy"]);
     }

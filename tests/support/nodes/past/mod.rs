@@ -158,6 +158,21 @@ impl Past {
         replace_in(&self.recipe, "[image]\n", &edited);
     }
 
+    /// Changes the recipe and commits that, without the unlocked edit.
+    #[track_caller]
+    pub fn commit_edit(&self, edit: impl FnOnce(&str) -> String) {
+        self.undo_unlocked_edit();
+        let text = fs_err::read_to_string(&self.recipe).unwrap();
+        fs_err::write(&self.recipe, edit(&text)).unwrap();
+        self.commit();
+        self.make_unlocked_edit();
+    }
+
+    #[track_caller]
+    pub fn commit_lock(&self) {
+        self.git(&format!("commit --quiet --message renewed {CLUSTER}.lock"));
+    }
+
     pub fn undo_unlocked_edit(&self) {
         replace_in(&self.recipe, UNLOCKED_EDIT, "");
     }

@@ -16,39 +16,37 @@ impl Past {
     /// Runs a line in the checkout, with the recipe for `NAME`.
     pub fn try_command(&self, line: &str) -> Output {
         let mut shell = self.nodes.project_command("sh");
-        let function = r#"imgbuild() { env "$HURRY" "$PROGRAM" "$@"; }"#;
+        let function = r#"imgbuild() { PATH=${PROGRAM%/*}:$PATH env "$HURRY" imgbuild "$@"; }"#;
         shell.env("HURRY", hurry::preload());
         shell.env("PROGRAM", imgbuild().get_program());
         let line = line.replace("NAME", RECIPE);
         run(shell.args(["-ec", &format!("{function}\n{line}")]))
     }
 
-    /// Runs a command until it succeeds, following the hints of its errors. Returns what it printed last.
+    /// Runs a command until it succeeds, following the hints of its errors. Returns what it then printed.
     #[track_caller]
     pub fn type_command(&self, line: &str) -> String {
         let mut line = line.to_owned();
-        let mut is_edit_set_aside = false;
         for _ in 0..MAX_STEPS {
             let started = Instant::now();
             let output = self.try_command(&line);
             let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
             eprintln!("$ {line}   # {:.0?}\n{printed}", started.elapsed());
             if output.status.success() {
-                if is_edit_set_aside {
-                    self.commit();
-                    self.make_unlocked_edit();
-                }
                 return printed;
             }
-            let hint = find_hint(&printed);
-            if output.status.code() == Some(4) && printed.contains("tcpdump") {
-                self.undo_unlocked_edit();
-                is_edit_set_aside = true;
-            } else if let Some(option) = find_option(&hint) {
-                line = format!("{line} {option}");
-            } else {
-                panic!("`{line}` has failed, and names no option that helps");
+            let (_, hint) = printed.rsplit_once("help:").unwrap_or_default();
+            let steps = hint
+                .lines()
+                .filter_map(|step| step.trim().strip_circumfix('`', '`'));
+            let steps = Vec::from_iter(steps);
+            if !steps.is_empty() {
+                return steps.iter().map(|step| self.type_command(step)).collect();
             }
+            let Some(option) = find_option(hint) else {
+                panic!("`{line}` has failed, and names nothing that helps");
+            };
+            line = format!("{line} {option}");
         }
         panic!("the errors of `{line}` lead in a circle");
     }
@@ -113,14 +111,9 @@ impl Past {
     }
 }
 
-/// Returns the text after an error's `help:`, on one line.
-fn find_hint(printed: &str) -> String {
-    let (_, hint) = printed.rsplit_once("help:").unwrap_or_default();
-    Vec::from_iter(hint.split_whitespace()).join(" ")
-}
-
 /// Returns the first option that a hint says to pass.
 fn find_option(hint: &str) -> Option<String> {
+    let hint = Vec::from_iter(hint.split_whitespace()).join(" ");
     let (_, rest) = hint.split_once("pass ")?;
     let mut words = rest.split([' ', ',', ':', ';', '`']);
     match words.find(|word| !word.is_empty())? {
