@@ -1,9 +1,9 @@
 //! Follows docs/backup.md on three nodes in namespaces.
 
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy, replace_in};
-use crate::support::fixtures::old_lock::install_expired_certificates;
 use crate::support::nodes::namespaces::Machines;
-use crate::support::{build, must, must_fail, run, scratch};
+use crate::support::{build, imgbuild, must, must_fail, run, scratch, tool};
+use std::path::Path;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
@@ -54,8 +54,7 @@ fn documented_recovery_steps_work() {
         assert_eq!(state(&nodes), expected);
     }
 
-    let copy = recipe_copy(&dir.path().join("expired"), "vm-3node");
-    install_expired_certificates(&copy, NODES.map(|node| (node, nodes.root(node))));
+    install_expired_certificates(&nodes, &dir.path().join("expired"));
     let error = must_fail(&mut nodes.imgbuild("snapshot unused.db"), 9);
     assert_says(&error, &["no member responds", "certificate expired on"]);
     // The members' open connections have outlived their certificates. After a restart there is no
@@ -76,4 +75,26 @@ fn state(nodes: &Machines) -> String {
     must(&mut nodes.shell("etcd-1", "root", get))
         .trim()
         .to_owned()
+}
+
+/// The certificates expired yesterday.
+fn install_expired_certificates(nodes: &Machines, dir: &Path) {
+    let recipe = recipe_copy(dir, "vm-3node");
+    replace_in(&recipe, "[access]\n", "[pki]\nleaf_days = 1\n[access]\n");
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let issued = format!("\ncertificates = {}\nepoch = ", now - 2 * 86_400);
+    replace_in(&recipe.with_extension("lock"), "\nepoch = ", &issued);
+    for node in NODES {
+        let mut layer = imgbuild();
+        layer
+            .arg("node-layer")
+            .arg(&recipe)
+            .args([node, "--allow-expired", "--out"]);
+        let layer = must(layer.arg(dir.join(node)));
+        for name in ["server", "peer", "healthcheck-client"] {
+            let path = format!("etc/kubernetes/pki/etcd/{name}.crt");
+            let certificate = tool("unsquashfs", &["-cat", layer.trim(), &path]);
+            fs_err::write(nodes.root(node).join(&path), certificate).unwrap();
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! Troubles that lose disks, data or the secret.
 
 use super::Drill;
-use crate::support::nodes::past::{Past, Users};
+use crate::support::nodes::past::{Past, judge::Users};
 use std::os::unix::fs::FileExt as _;
 
 pub(super) const DRILLS: &[Drill] = &[

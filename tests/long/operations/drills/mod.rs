@@ -7,7 +7,7 @@ mod losses;
 mod outages;
 mod space;
 
-use crate::support::nodes::past::{Past, Users};
+use crate::support::nodes::past::{Past, judge::Users};
 use crate::support::repository;
 use std::collections::BTreeSet;
 

@@ -2,9 +2,10 @@
 
 use super::Drill;
 use crate::support::fixtures::inputs::assert_says;
-use crate::support::fixtures::old_lock::install_expired_certificates;
+use crate::support::fixtures::old_lock::{DAY, set_certificates_start};
 use crate::support::nodes::past::Past;
-use crate::support::{boot_range, must};
+use crate::support::servers::debian_archive::now;
+use crate::support::{boot_range, build, must};
 use std::process::Command;
 
 pub(super) const DRILLS: &[Drill] = &[
@@ -65,16 +66,20 @@ fn roll_back(past: &Past, round: usize) {
     past.commit_edit(|text| text.replace(&file, ""));
 }
 
+/// Containers have the host's clock. So the lock goes back by ten years instead, and the nodes get its certificates.
 fn renew_expired_certificates(past: &Past, round: usize) {
+    set_certificates_start(&past.recipe.with_extension("lock"), now() - 3651 * DAY);
+    past.commit_lock();
     let copy = past.copy_deployed_checkout(&past.path(&format!("expired-{round}")));
-    let roots = past
-        .members
-        .iter()
-        .map(|node| (*node, past.nodes.root(node)));
-    install_expired_certificates(&copy, roots);
+    let images = build(copy.to_str().unwrap(), &copy.with_file_name("images"));
     for node in past.members {
-        past.sh(node, "systemctl --no-block restart etcd");
+        past.nodes.power_off(node);
+        past.nodes
+            .replace_system(node, &images.join(format!("{node}.img")));
     }
+    past.members
+        .iter()
+        .for_each(|node| past.nodes.power_on(node));
     assert_eq!(past.follow_status(), ["renew"]);
     past.commit_lock();
 }

@@ -4,10 +4,8 @@
 //! ssh key, and a renewal and a restore behind it. Its checkout has an unlocked edit, and spare disks
 //! ([`Containers::replace_disk`]) come from its first build. `owner` types commands, and `judge` examines the result.
 
-mod judge;
+pub mod judge;
 mod owner;
-
-pub use judge::Users;
 
 use crate::support::fixtures::inputs::{
     first_nodes, keep_few_modules, new_ssh_key, recipe_copy, replace_in,
