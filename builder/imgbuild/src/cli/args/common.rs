@@ -266,7 +266,7 @@ impl BuildArgs {
 /// The option of commands that may put expired certificates on a disk.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct ExpiryArgs {
-    /// Continue even if the certificates have expired, or are not valid yet.
+    /// Accept certificates that are expired or not valid yet.
     #[arg(long)]
     pub(crate) allow_expired: bool,
 }
