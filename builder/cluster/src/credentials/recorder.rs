@@ -14,6 +14,8 @@ use std::sync::{Mutex, PoisonError};
 
 /// Part of the name of each user, role, right and password in etcd.
 const ETCD_USER: &str = "the etcd user";
+const SSH_KEY: &str = "an ssh key of";
+const PASSWORD: &str = "the password of";
 
 /// Whether a recipe gives a credential to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +30,12 @@ impl Credential {
     /// Whether it is in the cluster's data, rather than in a node's files.
     pub fn is_of_etcd(&self) -> bool {
         self.name.contains(ETCD_USER)
+    }
+
+    /// Whether it lets a person log in to a node.
+    pub fn is_login(&self) -> bool {
+        let is_of_kind = |kind| self.name.starts_with(kind);
+        (is_of_kind(SSH_KEY) || is_of_kind(PASSWORD)) && !self.is_of_etcd()
     }
 }
 
@@ -129,12 +137,12 @@ impl<'a> CredentialRecorder<'a> {
         let of_users = accounts.map(|account| (account.name.as_str(), &account.ssh_keys));
         for (user, keys) in of_root.chain(of_users) {
             for key in keys {
-                self.add(format!("an ssh key of {user}"), key.data().as_bytes(), None);
+                self.add(format!("{SSH_KEY} {user}"), key.data().as_bytes(), None);
             }
         }
         for (user, hash) in access::password_hashes(node) {
             if hash != access::NO_PASSWORD {
-                self.add(format!("the password of {user}"), hash.as_bytes(), None);
+                self.add(format!("{PASSWORD} {user}"), hash.as_bytes(), None);
             }
         }
     }

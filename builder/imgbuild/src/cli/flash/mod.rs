@@ -416,7 +416,7 @@ impl FlashSession<'_> {
                 "cannot ask for permission to overwrite {}: not a terminal",
                 device.display()
             ));
-            return Err(error.hint("without a terminal, confirm with --yes"));
+            return Err(error.hint("to confirm without a terminal, pass --yes"));
         }
         let about = match (flash::identify_card(device), found) {
             (Some(owner), _) => format!(", which holds {}", Untrusted(owner.as_str())),
