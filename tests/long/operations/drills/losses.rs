@@ -57,6 +57,9 @@ fn damage_database(past: &Past, round: usize) {
     file.unwrap().file().write_all_at(&[0xff; 8192], 0).unwrap();
     past.nodes.power_on(node);
     assert_eq!(past.follow_status(), ["member"]);
+    // The damaged data cannot be saved, so it keeps the snapshots' space until the owner gives it up.
+    past.sh(node, "! systemctl start etcd-snapshot");
+    past.heed_warning("--clean-up");
 }
 
 fn restore_from_survivor(past: &Past, round: usize) {
@@ -96,7 +99,8 @@ fn restore_onto_spare_disks(past: &Past, round: usize) {
     give_spare_disks(past, past.members);
     past.type_command(&format!("imgbuild restore NAME ../backup-{round}.db"));
     add_users_again(past);
-    past.follow_status();
+    // No node is left to remember that an ssh key was removed.
+    past.heed_warning("imgbuild deploy");
 }
 
 fn move_to_new_cluster(past: &Past, round: usize) {

@@ -82,7 +82,9 @@ impl Past {
         }
         // Valid certificates for all, so that only etcd's users decide.
         for user in ["app", "billing", "manual", "former"] {
-            self.type_command(&format!("imgbuild pki NAME client {user} --out ../clients"));
+            let issued =
+                self.try_command(&format!("imgbuild pki NAME client {user} --out ../clients"));
+            assert!(issued.status.success(), "{issued:?}");
         }
         for (user, key, is_allowed) in [
             ("app", "/app/key", true),

@@ -2,6 +2,7 @@
 
 use super::{Past, RECIPE};
 use crate::support::deadline::Deadline;
+use crate::support::nodes::containers::eventually;
 use crate::support::program::hurry;
 use crate::support::{imgbuild, run};
 use std::process::Output;
@@ -87,6 +88,19 @@ impl Past {
             self.type_command(&command);
         }
         verbs
+    }
+
+    /// Types the command with these words that `status` advises, even if only in a warning.
+    #[track_caller]
+    pub fn heed_warning(&self, words: &str) {
+        let command = eventually(words, || {
+            let _ = self.read_verdict();
+            let status = self.last_status();
+            let mut quoted = status.split('`').skip(1).step_by(2);
+            let command = quoted.find(|line| line.contains(words)).map(str::to_owned);
+            command.ok_or_else(|| status.clone())
+        });
+        self.type_command(&command);
     }
 
     /// Returns the command that `status` keeps advising, or nothing once it succeeds.
