@@ -7,7 +7,9 @@
 mod choice;
 
 use crate::cluster_access::ClusterAccess;
+use crate::leadership::SETTLE_TIMEOUT;
 use crate::node::{NodeError, NodeUsers, RemoteNode, UserList, query_each};
+use crate::patience::{PollResult, wait_for};
 use choice::{Provenance, find_newest};
 use imgbuild_base::{AnyError, Digest, Failure};
 use imgbuild_engine::project::request::BuildRequest;
@@ -136,6 +138,33 @@ impl<'a> RestoredUsers<'a> {
     pub(crate) fn hand_over(&self) -> Result<(), NodeError> {
         let mut members = self.members.iter();
         members.try_for_each(|(agent, users)| give(agent, users, self.list.as_ref(), self.applied))
+    }
+
+    /// Waits until all members have applied the list. Before that, the snapshot's removed users have access, and a
+    /// change by hand would be undone. The data is restored in any case, so a timeout is only a warning.
+    pub(crate) fn await_applied(&self, request: &BuildRequest) {
+        let is_applicable = |list: &&UserList| list.text.is_some() && !list.is_empty();
+        let Some(list) = self.list.as_ref().filter(is_applicable) else {
+            return;
+        };
+        for (node, (agent, before)) in request.project.recipe.members().zip(&self.members) {
+            if before.is_too_old || before.own.is_none() {
+                continue;
+            }
+            let look = || match agent.read_users(&node.etcd.data_dir) {
+                Ok(users) if users.applied.is_some_and(|mark| mark.digest == list.digest) => {
+                    PollResult::Done(())
+                }
+                _ => PollResult::NotYet(()),
+            };
+            let name = agent.name;
+            let what = format!("waiting for etcd's users on {name}");
+            if wait_for(&what, SETTLE_TIMEOUT, &request.events, look).is_err() {
+                request.events.warn(format!(
+                    "{name} has not applied etcd's users yet: see `imgbuild logs NAME {name} etcd-users`"
+                ));
+            }
+        }
     }
 }
 

@@ -196,6 +196,7 @@ pub fn run(
         "the cluster is restored, but its members may still have their former data",
     );
     replacement.clean_up(&present);
+    users.await_applied(request);
     let undo = record.undo;
     Ok(RestoreOutcome { dropped, undo })
 }
