@@ -1,6 +1,7 @@
 //! Full disks and full databases.
 
 use super::Drill;
+use crate::support::nodes::containers::eventually;
 use crate::support::nodes::past::Past;
 
 pub(super) const DRILLS: &[Drill] = &[
@@ -32,8 +33,14 @@ fn free_full_disk(past: &Past, round: usize) {
 
 fn raise_quota(past: &Past, _: usize) {
     let quota = past.quota();
-    past.fill_to(u64::MAX);
-    past.await_advice("enlarge the disk");
+    // At first the members make space on their own, by defragmenting.
+    eventually("a quota full of live data", || {
+        past.fill_to(u64::MAX);
+        match past.read_verdict() {
+            Err(verdict) if verdict.contains("enlarge the disk") => Ok(()),
+            Ok(verdict) | Err(verdict) => Err(verdict),
+        }
+    });
     for node in past.members {
         past.nodes.enlarge_disk(node, 150);
     }
