@@ -4,7 +4,7 @@ use crate::support::fixtures::inputs::{
     assert_says, first_nodes, keep_few_modules, new_ssh_key, remove_free_space, replace_in,
     small_copy,
 };
-use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
+use crate::support::fixtures::released_version::{Older, VERSION_0_5_0};
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::{build, must, must_fail, run, scratch};
 use std::path::PathBuf;
@@ -221,7 +221,7 @@ fn commands_refuse_to_reboot_over_data_unless_the_node_is_broken() {
 
 #[test]
 fn node_of_the_previous_release_takes_the_deploy_once_its_files_are_copied() {
-    let (older, dir) = (Older::compile(PREVIOUS_RELEASE), scratch());
+    let (older, dir) = (Older::compile(VERSION_0_5_0), scratch());
     let recipe = older.recipe_copy(&dir.path().join("recipe"), "vm-3node");
     remove_free_space(&recipe);
     let text = fs_err::read_to_string(&recipe).unwrap();

@@ -3,7 +3,7 @@
 use crate::support::fixtures::inputs::{
     assert_says, first_nodes, keep_few_modules, recipe_copy, remove_free_space,
 };
-use crate::support::fixtures::released_version::Older;
+use crate::support::fixtures::released_version::{Older, VERSION_0_5_0};
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{build, must, must_fail, run, scratch};
@@ -89,7 +89,7 @@ fn cluster_grows_from_one_member_to_three_and_to_five() {
 /// Images of 0.5.0 do not wait for a member that is off.
 #[test]
 fn older_images_that_have_founded_a_second_cluster_can_be_added() {
-    let (older, dir) = (Older::compile("90cff779"), scratch());
+    let (older, dir) = (Older::compile(VERSION_0_5_0), scratch());
     let recipe = older.recipe_copy(dir.path(), "vm-3node");
     remove_free_space(&recipe);
     let text = fs_err::read_to_string(&recipe).unwrap();

@@ -1,7 +1,7 @@
 //! `restore` when one member's disk is all that is left.
 
 use crate::support::fixtures::inputs::{assert_says, remove_free_space, replace_in, small_copy};
-use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
+use crate::support::fixtures::released_version::{Older, VERSION_0_5_0};
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::program::json_output::message;
@@ -136,7 +136,7 @@ fn snapshot_on_the_last_disk_is_listed_and_restored() {
 /// Their cluster has the survivor's cluster ID and member IDs.
 #[test]
 fn cluster_that_released_images_founded_is_never_preferred() {
-    let (older, dir) = (Older::compile(PREVIOUS_RELEASE), scratch());
+    let (older, dir) = (Older::compile(VERSION_0_5_0), scratch());
     let (recipe, out) = (
         older.recipe_copy(dir.path(), "vm-3node"),
         dir.path().join("out"),

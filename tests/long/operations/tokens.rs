@@ -1,7 +1,7 @@
 //! Clients that log in with a password, through restores and changes of keys.
 
 use crate::support::fixtures::inputs::{assert_says, remove_free_space, replace_in};
-use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
+use crate::support::fixtures::released_version::{Older, VERSION_0_5_0};
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::{etcd_binaries, imgbuild, must, scratch};
 use base64::Engine as _;
@@ -112,7 +112,7 @@ impl Site {
 #[test]
 fn tokens_are_accepted_or_refused_at_once() {
     const INVALID: &str = "invalid auth token";
-    let (older, dir) = (Older::compile(PREVIOUS_RELEASE), scratch());
+    let (older, dir) = (Older::compile(VERSION_0_5_0), scratch());
     let (recipe, out) = (
         older.recipe_copy(dir.path(), "vm-3node"),
         dir.path().join("out"),

@@ -3,7 +3,7 @@
 
 use crate::support::fixtures::inputs::{assert_says, remove_free_space, replace_in};
 use crate::support::fixtures::old_lock::DAY;
-use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
+use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE, VERSION_0_5_0};
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::servers::debian_archive::now;
 use crate::support::{imgbuild, must, must_fail, run, scratch};
@@ -33,6 +33,7 @@ releases! {
     version_0_3_0: "3f9328e4", true;
     version_0_4_0: "268ce251", true;
     version_0_5_0: "90cff779", true;
+    version_0_6_0: "f398b18f", true;
 }
 
 fn build(older: &Older, recipe: &Path, out: &Path, options: &[&str]) {
@@ -66,6 +67,7 @@ fn build_expired(older: &Older, recipe: &Path, out: &Path) {
 }
 
 fn come_forward(commit: &str, has_hook: bool) {
+    let takes_every_command = [VERSION_0_5_0, PREVIOUS_RELEASE].contains(&commit);
     let (older, dir) = (Older::compile(commit), scratch());
     let recipe = older.recipe_copy(&dir.path().join("recipe"), "vm-3node");
     let (out, expired) = (dir.path().join("out"), dir.path().join("expired"));
@@ -90,7 +92,7 @@ fn come_forward(commit: &str, has_hook: bool) {
     let status = String::from_utf8(run(&mut nodes.imgbuild("status")).stdout).unwrap();
     assert_says(&status, &["etcd-2 was built by an older imgbuild"]);
     command("snapshot before.db");
-    if commit == PREVIOUS_RELEASE {
+    if takes_every_command {
         for line in [
             "logs etcd-0",
             "renew",
@@ -126,7 +128,7 @@ fn come_forward(commit: &str, has_hook: bool) {
         nodes.power_on(node);
         sh(node, "systemctl is-active ssh");
     }
-    if commit == PREVIOUS_RELEASE {
+    if takes_every_command {
         command("renew");
     } else {
         must(

@@ -5,7 +5,7 @@ mod random;
 use crate::support::fixtures::inputs::{
     assert_says, first_nodes, keep_few_modules, recipe_copy, replace_in, without_etcd,
 };
-use crate::support::fixtures::released_version::Older;
+use crate::support::fixtures::released_version::{Older, VERSION_0_5_0};
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::nodes::founding::Peers;
 use crate::support::{build, extract_layer, imgbuild, must, run, scratch, unsquash};
@@ -187,7 +187,7 @@ fn cluster_forms_with_a_node_of_0_5_0() {
     let recipe = write_recipe(dir.path(), 3, BUILT);
     let out = build_images(&recipe);
     let old_out = dir.path().join("old");
-    let older = Older::compile("90cff779");
+    let older = Older::compile(VERSION_0_5_0);
     let old_recipe = older.recipe_copy(&dir.path().join("old-recipe"), "vm-3node");
     must(
         older
