@@ -220,7 +220,7 @@ fn commands_refuse_to_reboot_over_data_unless_the_node_is_broken() {
 }
 
 #[test]
-fn node_of_the_previous_release_takes_the_deploy_once_its_files_are_copied() {
+fn node_of_0_5_0_takes_the_deploy_once_its_files_are_copied() {
     let (older, dir) = (Older::compile(VERSION_0_5_0), scratch());
     let recipe = older.recipe_copy(&dir.path().join("recipe"), "vm-3node");
     remove_free_space(&recipe);
