@@ -46,11 +46,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 24fa7390",
-            "n2 c5d14357",
-            "n3 f3c7c0ac",
-            "controller-0 68014f96",
-            "controller-1 8a28a312"
+            "n1 ce6bac5d",
+            "n2 3bb301bd",
+            "n3 e6ae1cfd",
+            "controller-0 91c60ed5",
+            "controller-1 0861272e"
         ],
         "this changes every node's layer"
     );
