@@ -181,6 +181,10 @@ fn every_key_grants_exactly_the_documented_access() {
     must(&mut nodes.shell("etcd-0", "root", snapshot));
     // On a real node, StateDirectory= and User= in etcd.service set this owner.
     must(&mut nodes.shell("etcd-0", "root", "chown etcd:etcd /var/lib/etcd"));
+    // As `member` and `restore` do.
+    let store = "SSH_ORIGINAL_COMMAND=\"store-users none $(sha256sum </dev/null | head -c 64)\" \
+                 /usr/lib/imgbuild/agent </dev/null";
+    must(&mut nodes.shell("etcd-0", "root", store));
     for row in table("Files on a node") {
         assert_readers(nodes, "etcd-0", row[0].trim_matches('`'), &row[2]);
     }
