@@ -125,7 +125,7 @@ impl RemoteNode<'_> {
         })
     }
 
-    /// Has the node use `list` instead of its own, or apply nothing if its text is unknown. `applied` is the
+    /// Replaces the node's own list with `list`, or with an empty one if its text is unknown. `applied` is the
     /// list that its next data has already.
     pub(crate) fn store_users(
         &self,
@@ -143,7 +143,7 @@ impl RemoteNode<'_> {
         self.send_input(&words, &mut text, None).map(drop)
     }
 
-    /// Has the node use its own list again.
+    /// Returns the node to its own list.
     pub(crate) fn forget_users(&self) -> Result<(), NodeError> {
         self.request("forget-users").map(drop)
     }
