@@ -86,7 +86,8 @@ pub(crate) fn describe_failure(action: &str, error: &NodeError) -> NodeProblem {
     NodeProblem::new(ProblemKind::Unchecked, why)
 }
 
-/// Asks the nodes for their credentials, unless they all remember the same revocations.
+/// Asks the nodes for their credentials if one may have an older disk: it has never had a deploy, or it remembers
+/// different revocations than the others.
 fn add_credentials(replies: &mut NodeReplies, addresses: &ClusterAddresses, keys: &SshKeys) {
     let mut states: Vec<_> = replies
         .iter_mut()
@@ -95,7 +96,8 @@ fn add_credentials(replies: &mut NodeReplies, addresses: &ClusterAddresses, keys
     let memories = states
         .iter()
         .map(|(_, state)| BTreeSet::from_iter(state.list_revoked()));
-    if BTreeSet::from_iter(memories).len() < 2 {
+    let are_all_deployed = states.iter().all(|(_, state)| state.running > 0);
+    if are_all_deployed && BTreeSet::from_iter(memories).len() < 2 {
         return;
     }
     let answers = query_each(&states, |(name, state)| {
