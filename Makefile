@@ -2,9 +2,9 @@
 # make images RECIPE=pi-2node   compile the program quickly, and build all images of a recipe
 # make test                     install what the tests need (as root); unit tests, commands, two clusters that boot
 # make test-more                all other tests that a change has to pass
-# make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all; resumes
+# make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all that have not passed
 # make test-cheap               the long tests that CI also runs on every push
-# make test-long-pending SINCE=COMMIT     list the long tests that have not passed since that commit
+# make test-long-pending        list the long tests that have not passed with their present inputs
 # make test-fast                only the unit tests
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
 # make check-style              formatting and shellcheck, in seconds
@@ -37,7 +37,7 @@ LONG_PACKAGES = buildah containernetworking-plugins faketime iptables libvirt-da
 	slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more test-cheap test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs clippy audit bench locks dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-cheap test-long test-long-pending test-fast test-runner test-packages test-conda fuzz check check-style check-docs clippy audit bench locks dist dist-test docs book recording clean
 
 all: build
 
@@ -66,14 +66,12 @@ export PATH := $(PATH):/usr/sbin:/sbin
 # More threads than processors, because tests often wait for a disk, a machine or a rollout.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(nproc) + 2)))
 TEST = $(CARGO) test --workspace --locked --no-fail-fast
-# With TEST_TIMES=FILE, the times are added to that file, for `tests/timed report`.
-ifdef TEST_TIMES
-TEST += --config 'target."cfg(all())".runner = ["$(CURDIR)/tests/timed", "run"]'
-endif
+RUNNER = CARGO=$(CARGO) target/debug/test-runner
 # With TEST_CLOCK=+5y, the tests run that far in the future. It needs the package faketime.
 ifdef TEST_CLOCK
-TEST += --config 'target."cfg(all())".runner = ["faketime", "-m", "--exclude-monotonic", "-f", "$(TEST_CLOCK)"]'
+CLOCK = --wrapper 'faketime -m --exclude-monotonic -f $(TEST_CLOCK)'
 endif
+RUN_PROGRAMS = $(RUNNER) gate $(CLOCK) --
 
 # These mostly run once, in a new clone, where incremental compilation only costs time.
 test test-more test-long test-long-pending check clippy: export CARGO_INCREMENTAL ?= 0
@@ -88,31 +86,34 @@ target/tmp/store:
 	    && exec mv $@.new $@; \
 	done; rm -rf $@.new
 
-test: test-packages target/tmp/store
-	$(TEST) --lib --bin imgbuild --test commands --test boots
+test-runner:
+	@$(CARGO) build --workspace --locked --bin test-runner
+
+test: test-packages target/tmp/store test-runner
+	$(RUN_PROGRAMS) --lib --bin imgbuild --test commands --test boots
 
 # By name, because without a target cargo would run the unit tests again.
 CRATE_TESTS = $(sort $(notdir $(basename $(patsubst %/main.rs,%,$(wildcard \
-	$(foreach crate,builder/* fuzz/targets,$(crate)/tests/*.rs $(crate)/tests/*/main.rs))))))
+	$(foreach crate,builder/* fuzz/targets tests/runner,$(crate)/tests/*.rs $(crate)/tests/*/main.rs))))))
 # One unit test runs again, because only root can compare files' owners and capabilities.
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
-test-more: test-conda test-packages
-	$(TEST) $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots); programs=$$?; \
+test-more: test-conda test-packages test-runner
+	$(RUN_PROGRAMS) $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots); programs=$$?; \
 	  $(TEST) --lib squashfs::damage::unsquashfs && $(TEST) --doc && exit $$programs
 
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
-test-long: test-conda test-packages
-	CARGO=$(CARGO) tests/long/run $(if $(SINCE),--since $(SINCE)) $(GROUP)
+test-long: test-conda test-packages test-runner
+	$(RUNNER) long $(if $(RERUN),--rerun) $(GROUP)
 
 test-cheap: GROUP = artifacts operations builds::repositories builds::etcd_releases \
 	nodes::services secured::first_boot sequences::known
 test-cheap: test-long
 
-test-long-pending:
-	@CARGO=$(CARGO) tests/long/run --pending $(if $(SINCE),--since $(SINCE)) $(GROUP)
+test-long-pending: test-runner
+	@$(RUNNER) long --pending $(GROUP)
 
-test-fast: test-packages
-	$(TEST) --lib --bin imgbuild
+test-fast: test-packages test-runner
+	$(RUN_PROGRAMS) --lib --bin imgbuild
 
 # As root the missing packages are installed; otherwise they are named and the run ends.
 test-packages:

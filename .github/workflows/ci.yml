@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, make test-cheap]
+        command: [.ci/run, make test-cheap RERUN=1]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:

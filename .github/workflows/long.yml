@@ -55,4 +55,4 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make test-long GROUP=${{ matrix.group }}
+      - run: make test-long RERUN=1 GROUP=${{ matrix.group }}

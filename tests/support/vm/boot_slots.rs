@@ -1,16 +1,12 @@
 //! Limits the number of machines that boot at once, because QEMU needs more CPU time per boot when
 //! it shares a processor. A test starts as soon as its machines fit, so none is queued behind a
-//! cluster while a processor is idle.
+//! cluster while a processor is idle. The slots are locks on files, which all test programs share.
 
-use std::io::Write as _;
-use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
-use std::time::Instant;
-
-static FREE: LazyLock<Mutex<usize>> = LazyLock::new(|| Mutex::new(count_slots()));
-static CHANGED: Condvar = Condvar::new();
+use std::path::Path;
+use std::time::Duration;
 
 /// A permit to boot, released on drop.
-pub struct BootSlot(usize);
+pub struct BootSlot(Vec<fs_err::File>);
 
 /// Waits until a single machine may boot.
 pub fn machine() -> BootSlot {
@@ -35,35 +31,18 @@ fn count_slots() -> usize {
     processors.min(kib >> 21).max(2)
 }
 
-/// Lets `tests/long/run` subtract the wait from the test's time.
-fn record_wait(started: Instant) {
-    let Some(path) = std::env::var_os("TEST_WAITS") else {
-        return;
-    };
-    let thread = std::thread::current();
-    let line = format!(
-        "{} {}\n",
-        thread.name().unwrap_or("-"),
-        started.elapsed().as_secs()
-    );
-    let mut file = fs_err::OpenOptions::new().append(true).open(path).unwrap();
-    file.write_all(line.as_bytes()).unwrap();
-}
-
 fn take(places: usize) -> BootSlot {
-    let started = Instant::now();
-    let free = FREE.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut free = CHANGED
-        .wait_while(free, |free| *free < places)
-        .unwrap_or_else(PoisonError::into_inner);
-    *free -= places;
-    record_wait(started);
-    BootSlot(places)
-}
-
-impl Drop for BootSlot {
-    fn drop(&mut self) {
-        *FREE.lock().unwrap_or_else(PoisonError::into_inner) += self.0;
-        CHANGED.notify_all();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("boot-slots");
+    fs_err::create_dir_all(&dir).unwrap();
+    loop {
+        let open = |slot: usize| fs_err::File::create(dir.join(slot.to_string())).unwrap();
+        let files = (0..count_slots()).map(open);
+        let locked = files.filter(|file| file.file().try_lock().is_ok());
+        let locked = Vec::from_iter(locked.take(places));
+        if locked.len() == places {
+            return BootSlot(locked);
+        }
+        drop(locked);
+        std::thread::sleep(Duration::from_millis(200));
     }
 }
