@@ -9,13 +9,25 @@ const MAX_SLOWDOWN: f64 = 4.0;
 pub struct Deadline {
     started: Instant,
     limit: Duration,
+    max_slowdown: f64,
 }
 
 impl Deadline {
     /// `limit` is what the wait may take on a host with a processor for each task.
     pub fn after(limit: Duration) -> Self {
-        let started = Instant::now();
-        Self { started, limit }
+        Self {
+            max_slowdown: MAX_SLOWDOWN,
+            ..Self::exactly(limit)
+        }
+    }
+
+    /// For a limit that the product promises, such as the length of an outage.
+    pub fn exactly(limit: Duration) -> Self {
+        Self {
+            started: Instant::now(),
+            limit,
+            max_slowdown: 1.0,
+        }
     }
 
     pub fn after_secs(seconds: u64) -> Self {
@@ -24,7 +36,11 @@ impl Deadline {
 
     pub fn has_passed(self) -> bool {
         let elapsed = self.started.elapsed();
-        elapsed > self.limit && elapsed > self.limit.mul_f64(read_slowdown())
+        let extend = || {
+            self.limit
+                .mul_f64(read_slowdown().clamp(1.0, self.max_slowdown))
+        };
+        elapsed > self.limit && elapsed > extend()
     }
 }
 
@@ -35,5 +51,5 @@ fn read_slowdown() -> f64 {
     let averages = averages.split(' ').take(3).map(|it| it.parse().unwrap());
     let processors = std::thread::available_parallelism().unwrap().get();
     let processors = f64::from(u32::try_from(processors).unwrap());
-    (averages.fold(0.0, f64::max) / processors).clamp(1.0, MAX_SLOWDOWN)
+    averages.fold(0.0, f64::max) / processors
 }

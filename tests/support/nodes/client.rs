@@ -28,7 +28,7 @@ const LARGE: usize = 20_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ClientLimits {
-    /// The longest time without an acknowledged write. A busy host extends it.
+    /// The longest time without an acknowledged write. A busy host does not extend it, because that would hide an outage.
     pub pause: Duration,
     pub lease: Duration,
 }
@@ -107,7 +107,7 @@ impl Client {
             is_finishing: AtomicBool::new(false),
             is_over: AtomicBool::new(false),
         });
-        let start = session.request(TIMEOUT, |client, at| {
+        let start = session.request(Deadline::after(TIMEOUT), |client, at| {
             let lease = client.grant_lease(at, limits.lease)?;
             let key = format!("{}leader", session.prefix);
             // An earlier attempt may have created it with a different lease.
@@ -180,10 +180,10 @@ impl Session {
     /// Sends a request to the members in turn, until one accepts it.
     fn request<T>(
         &self,
-        limit: Duration,
+        deadline: Deadline,
         send: impl Fn(&EtcdClient, &Endpoint) -> Result<T, ApiError>,
     ) -> Result<T, String> {
-        let (started, deadline, mut finishing) = (Instant::now(), Deadline::after(limit), None);
+        let (started, mut finishing) = (Instant::now(), None);
         loop {
             let at = &self.endpoints[self.preferred.load(SeqCst) % self.endpoints.len()];
             let error = match send(&self.connect().0, at) {
@@ -218,8 +218,8 @@ impl Session {
             is_last = self.is_finishing.load(SeqCst);
             let (step, started) = (report.writes, Instant::now());
             self.step.store(step, SeqCst);
-            let deadline = Deadline::after(self.limits.pause);
-            expected.extend(self.write_step(step)?);
+            let deadline = Deadline::exactly(self.limits.pause);
+            expected.extend(self.write_step(step, deadline)?);
             if deadline.has_passed() {
                 return Err(format!("a pause of {:.0?}", started.elapsed()));
             }
@@ -233,28 +233,34 @@ impl Session {
     }
 
     /// Returns the key and its value, unless it will be deleted.
-    fn write_step(&self, step: usize) -> Result<Option<(String, String)>, String> {
-        let (prefix, limit) = (&self.prefix, self.limits.pause);
+    fn write_step(
+        &self,
+        step: usize,
+        deadline: Deadline,
+    ) -> Result<Option<(String, String)>, String> {
+        let prefix = &self.prefix;
         let (key, size) = match step % 16 {
             0 | 4 | 8 | 12 => (name_record(step), SMALL),
             5 => ("large".to_owned(), LARGE),
             7 | 11 => (format!("passing/{step}"), SMALL),
             15 => {
                 let passing = format!("{prefix}passing/");
-                self.request(limit, |client, at| client.delete_prefix(at, &passing))?;
+                self.request(deadline, |client, at| client.delete_prefix(at, &passing))?;
                 return Ok(None);
             }
             slot => (format!("state/{slot}"), SMALL),
         };
         let value = format!("{step} {}", "x".repeat(size));
-        self.request(limit, |client, at| {
+        self.request(deadline, |client, at| {
             client.put(at, &format!("{prefix}{key}"), &value)
         })?;
         Ok((!key.starts_with("passing/")).then_some((key, value)))
     }
 
     fn check_keys(&self, expected: &BTreeMap<String, String>) -> Result<(), String> {
-        let stored = self.request(TIMEOUT, |client, at| client.get_prefix(at, &self.prefix))?;
+        let stored = self.request(Deadline::after(TIMEOUT), |client, at| {
+            client.get_prefix(at, &self.prefix)
+        })?;
         if let Some((key, _)) = expected
             .iter()
             .find(|(key, value)| stored.get(*key) != Some(value))

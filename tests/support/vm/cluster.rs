@@ -31,6 +31,9 @@ const LATE_NETWORK: [&str; 2] = [
     "Failed to start systemd-networkd-wait-online.service",
 ];
 
+/// After such a timeout, etcd may start before its address exists. systemd starts it again.
+const EARLY_ETCD: &str = "Failed to start etcd.service";
+
 /// Whether KVM is unusable on this host. Cached because probing is slow where KVM hangs, and the
 /// result never changes.
 static KVM_UNUSABLE: OnceLock<bool> = OnceLock::new();
@@ -272,18 +275,20 @@ impl Cluster {
         self.wait_running(names, seconds);
         for name in names {
             // The errors follow the report on the console.
-            eventually(&format!("a clean journal on {name}"), || {
+            let mut errors = eventually(&format!("the errors of {name}"), || {
                 let (report, console) = (self.node(name).report, self.console(name));
                 let count = report.split(' ').find_map(|it| it.strip_prefix("err="));
                 let count: usize = count.unwrap().parse().unwrap();
-                let errors = console
-                    .lines()
-                    .rev()
-                    .filter(|it| it.contains("imgbuild-err: "));
-                let is_late = |line: &&str| LATE_NETWORK.iter().any(|it| line.contains(it));
-                let excused = errors.take(count).filter(is_late).count();
-                (excused == count).then_some(()).ok_or(report)
+                let lines = console.lines().rev();
+                let errors = lines.filter(|line| line.contains("imgbuild-err: "));
+                let errors = Vec::from_iter(errors.take(count).map(str::to_owned));
+                (errors.len() == count).then_some(errors).ok_or(report)
             });
+            let is_late = |line: &mut String| LATE_NETWORK.iter().any(|text| line.contains(text));
+            if errors.extract_if(.., is_late).count() > 0 {
+                errors.retain(|line| !line.contains(EARLY_ETCD));
+            }
+            assert!(errors.is_empty(), "{name}: {errors:#?}");
         }
     }
 
