@@ -5,6 +5,7 @@
 
 use crate::support::deadline::Deadline;
 use crate::support::nodes::namespaces::in_network_of;
+use crate::support::program::hurry;
 use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -105,9 +106,19 @@ impl Containers {
         command
     }
 
-    /// Returns `imgbuild COMMAND RECIPE WORDS...`, run on the bridge.
+    /// Returns `imgbuild COMMAND RECIPE WORDS...`, run on the bridge with short pauses.
     pub fn imgbuild(&self, line: &str) -> Command {
-        let mut command = self.project_command(imgbuild().get_program());
+        self.imgbuild_with(&[hurry::preload()], line)
+    }
+
+    /// Like `imgbuild`, for tests in which time is the subject: crash loops, leases, and services that must settle.
+    pub fn imgbuild_in_real_time(&self, line: &str) -> Command {
+        self.imgbuild_with(&[], line)
+    }
+
+    fn imgbuild_with(&self, variables: &[&str], line: &str) -> Command {
+        let mut command = self.project_command("env");
+        command.args(variables).arg(imgbuild().get_program());
         let (verb, words) = line.split_once(' ').unwrap_or((line, ""));
         command.arg(verb).arg(&self.recipe).arg("--out");
         command.arg(&self.out).args(words.split_whitespace());
@@ -184,13 +195,16 @@ impl Containers {
         format!("/proc/{}/root{}", self.supervisor.id(), dir.display()).into()
     }
 
-    /// Enlarges a disk of [`Size::Image`] and its /var, as a hypervisor and the initramfs would.
+    /// Enlarges the [`Size::Image`] disk of a node that is off, and its /var, as a hypervisor and the initramfs would.
     #[track_caller]
     pub fn enlarge_disk(&self, node: &str, mib: u32) {
-        let script = r#"truncate --size "+$1M" "$0/var.img"
-            device=$(findmnt --noheadings --first-only --output SOURCE "$0/var")
-            losetup --set-capacity "$device"
-            resize2fs "$device""#;
+        let script = r#"options=$(findmnt --noheadings --output OPTIONS "$0/var")
+            umount "$0/var"
+            until [ -z "$(losetup --associated "$0/var.img")" ]; do sleep 0.1; done
+            truncate --size "+$1M" "$0/var.img"
+            e2fsck -f -p "$0/var.img"
+            resize2fs "$0/var.img"
+            mount -o "loop,$options" "$0/var.img" "$0/var""#;
         let mut shell = Command::new("nsenter");
         shell.args(["--mount", "--target", &self.supervisor.id().to_string()]);
         shell.args(["sh", "-euc", script]);
@@ -201,6 +215,13 @@ impl Containers {
     #[track_caller]
     pub fn wait_healthy(&self) {
         eventually("a healthy cluster", || output(&mut self.imgbuild("status")));
+    }
+
+    /// Waits for the end of a node's boot, and asserts that no unit has failed.
+    #[track_caller]
+    pub fn wait_running(&self, node: &str) {
+        let script = "systemctl is-system-running --wait || { systemctl --failed; false; }";
+        must(&mut self.shell(node, script));
     }
 
     /// Asserts that no node has written data that a reboot would lose.

@@ -3,6 +3,7 @@
 
 use crate::support::deadline::Deadline;
 use crate::support::nodes::client::{Client, ClientLimits};
+use crate::support::program::hurry;
 use crate::support::{etcd_binaries, extract_boot, imgbuild, must, repository, run, scratch};
 use nix::sched::{CloneFlags, setns};
 use std::ffi::OsStr;
@@ -208,10 +209,11 @@ impl Machines {
         children.trim().to_owned()
     }
 
-    /// Returns `imgbuild COMMAND RECIPE WORDS...`, run in the nodes' network namespace.
+    /// Returns `imgbuild COMMAND RECIPE WORDS...`, run in the nodes' network namespace with short pauses.
     pub fn imgbuild(&self, line: &str) -> Command {
         let program = imgbuild();
-        let mut command = self.command(program.get_program());
+        let mut command = self.command("env");
+        command.arg(hurry::preload()).arg(program.get_program());
         command.current_dir(self.recipe.parent().unwrap());
         for (name, value) in program.get_envs() {
             match value {

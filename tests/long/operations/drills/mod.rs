@@ -1,7 +1,7 @@
 //! Plays each row of the first table in docs/backup.md on the cluster with a past, twice in a row.
 //!
 //! The drills of a test follow each other on one cluster, so each adds to the past of the next.
-//! `IMGBUILD_TEST_DRILL=TEXT` plays only those whose names contain the text.
+//! `IMGBUILD_TEST_DRILL=spare,theft` plays only those with these names.
 
 mod losses;
 mod outages;

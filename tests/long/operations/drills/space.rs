@@ -42,9 +42,10 @@ fn raise_quota(past: &Past, _: usize) {
         }
     });
     for node in past.members {
+        past.nodes.power_off(node);
         past.nodes.enlarge_disk(node, 150);
+        past.nodes.power_on(node);
     }
-    past.type_command("imgbuild reboot NAME");
     past.follow_status();
     assert!(past.quota() > quota);
 }

@@ -116,7 +116,7 @@ impl Cluster {
 
     #[track_caller]
     pub(crate) fn imgbuild(&self, line: &str) {
-        must(&mut self.nodes.imgbuild(line));
+        must(&mut self.nodes.imgbuild_in_real_time(line));
         eprintln!("done: imgbuild {line}");
     }
 

@@ -95,7 +95,11 @@ fn assert_bad_flag_rolls_one_node_back(cluster: &Cluster) {
     let (boots, before) = (cluster.boot_ids(), schedulers());
 
     cluster.edit("scheduler = []", "scheduler = [\"--leader-elct\"]");
-    let error = output(&mut cluster.nodes.imgbuild("deploy --yes --rollback-after 120"));
+    let error = output(
+        &mut cluster
+            .nodes
+            .imgbuild_in_real_time("deploy --yes --rollback-after 120"),
+    );
     assert_says(&error.unwrap_err(), &["rolled back", "kube-scheduler"]);
 
     cluster.nodes.wait_healthy();
@@ -131,7 +135,7 @@ fn assert_blocked_drain_changes_nothing(cluster: &Cluster) {
     let boots = cluster.boot_ids();
 
     for cordoned in ["", "node/kube-1\n"] {
-        let error = output(&mut cluster.nodes.imgbuild("reboot kube-1 --yes"));
+        let error = output(&mut cluster.nodes.imgbuild_in_real_time("reboot kube-1 --yes"));
         assert_says(&error.unwrap_err(), &["disruption budget"]);
         assert_eq!(cluster.cordoned(), cordoned);
         cluster.until("cordon kube-1");

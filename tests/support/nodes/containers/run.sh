@@ -74,6 +74,8 @@ for node; do extract_boot "$node"; done
 if [ -n "${MEMORY_KB-}" ]; then
     printf '%s: %s kB\n' MemTotal "$MEMORY_KB" MemAvailable $((MEMORY_KB / 2)) SwapTotal 0 SwapFree 0 \
         >"$dir/shared/meminfo"
+    # So that the machines see a /var that is mounted again.
+    mount --make-rshared /
     for node; do make_var "$node"; done
 fi
 
@@ -84,7 +86,7 @@ trap stop_all EXIT
 trap 'exit 1' HUP INT TERM
 chown -R $FIRST_ID:$FIRST_ID "$dir" "$cgroup"
 
-spawn unshare --user --net --mount sleep infinity
+spawn unshare --user --net --mount --propagation slave sleep infinity
 holder=$!
 while name=$(cat /proc/$holder/comm) && [ "$name" != sleep ]; do sleep 0.1; done
 echo "0 $FIRST_ID $ID_COUNT" >/proc/$holder/uid_map
