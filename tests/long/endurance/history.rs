@@ -39,16 +39,6 @@ fn overwrite_steadily(members: &SmallMembers, load: &mut Load) {
     assert!(!status.contains("delete"), "{status}");
 }
 
-fn fill_with_history(load: &mut Load) {
-    let before = load.refusals;
-    // One burst may end in a timeout instead, or be compacted in time.
-    eventually("a refused write", || {
-        load.write_steadily(30 * MB, 100 * MB, &[100 * KB]);
-        (load.refusals > before).then_some(()).ok_or(String::new())
-    });
-    eprintln!("writes were refused for {} s", (load.refusals - before) * 2);
-}
-
 fn read_journal(members: &SmallMembers, node: &str, unit: &str) -> String {
     let script = format!("journalctl --quiet --output short-unix --unit {unit}");
     members.sh(node, &script)
@@ -89,7 +79,7 @@ fn assert_single_member_copes(source: &str, version: &str) {
     assert_says(&member.status(), &[version]);
     member.with_load(NODES[0], |load| {
         overwrite_steadily(&member, load);
-        fill_with_history(load);
+        load.fill_with_history();
         fill_and_delete(&member, load);
     });
     let journal = read_journal(&member, NODES[0], "etcd-reclaim");
@@ -145,7 +135,7 @@ fn three_members_reclaim_their_history_also_with_one_off() {
     let members = start_members(3, BUILT);
     members.with_load(NODES[0], |load| {
         overwrite_steadily(&members, load);
-        fill_with_history(load);
+        load.fill_with_history();
         fill_and_delete(&members, load);
         assert_defragmented_in_turn(&members);
 

@@ -141,6 +141,18 @@ impl Load {
         }
     }
 
+    /// Overwrites keys until a small quota is full of their history, and goes on until etcd accepts writes again.
+    #[track_caller]
+    pub fn fill_with_history(&mut self) {
+        let before = self.refusals;
+        // One burst may end in a timeout instead, or be compacted in time.
+        eventually("a refused write", || {
+            self.write_steadily(30 * MB, 100 * MB, &[100 * KB]);
+            (self.refusals > before).then_some(()).ok_or(String::new())
+        });
+        eprintln!("writes were refused for {} s", (self.refusals - before) * 2);
+    }
+
     /// Waits until the member serves reads, and asserts that it has every acknowledged write.
     #[track_caller]
     pub fn assert_kept(&self) {

@@ -1,8 +1,10 @@
 //! The contents of a release, and the ways to verify it.
 
-use super::forger::{fix_manifest, fix_provenance, fix_sums};
-use super::{IMAGE, SUMS, command, names, published, text, value, verify};
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, sha256};
+use crate::support::fixtures::published::forger::{fix_manifest, fix_provenance, fix_sums};
+use crate::support::fixtures::published::{
+    IMAGE, SUMS, command, names, published, text, value, verify,
+};
 use crate::support::servers::http::{Manner, Server};
 use crate::support::{imgbuild, must, must_fail, repository, scratch};
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,7 +1,7 @@
 //! Renders a release's page in Chromium, with and without scripts.
 
-use super::{IMAGE, published, text};
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, sha256};
+use crate::support::fixtures::published::{IMAGE, published, text};
 use crate::support::{must, scratch, shared_store};
 use std::path::Path;
 use std::process::Command;

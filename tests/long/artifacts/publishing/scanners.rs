@@ -2,9 +2,9 @@
 //!
 //! Neither tool needs a database to list packages, so both run without network access.
 
-use super::{command, names};
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::recipe_copy;
+use crate::support::fixtures::published::{command, names, published};
 use crate::support::servers::debian_archive::Archive;
 use crate::support::tools::conda;
 use crate::support::{must, scratch, tool};
@@ -174,7 +174,7 @@ fn scanners_read_sbom_of_raspberry_pi_with_compiled_etcd() {
 
 #[test]
 fn scanners_read_sbom_of_vm_with_upstream_etcd() {
-    super::published();
+    published();
     let dir = scratch();
     let recipe = release_recipe(dir.path());
     let archive = Archive::of_lock(

@@ -1,7 +1,7 @@
 //! Checks that a release contains no node-only data.
 
-use super::{command, names, text, verify};
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::published::{command, names, text, verify};
 use crate::support::{imgbuild, must, must_fail, repository, scratch};
 use aho_corasick::AhoCorasick;
 use imgbuild_base::Events;

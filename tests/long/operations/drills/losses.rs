@@ -37,13 +37,8 @@ pub(super) const DRILLS: &[Drill] = &[
     },
 ];
 
-fn give_spare_disks(past: &Past, nodes: &[&str]) {
-    nodes.iter().for_each(|node| past.nodes.replace_disk(node));
-    nodes.iter().for_each(|node| past.nodes.power_on(node));
-}
-
 fn insert_spare_disk(past: &Past, round: usize) {
-    give_spare_disks(past, &[past.members[round]]);
+    past.give_spare_disks(&[past.members[round]]);
     // The deploy removes the ssh key that the old disk still has.
     assert_eq!(past.follow_status(), ["member", "deploy"]);
 }
@@ -65,7 +60,7 @@ fn damage_database(past: &Past, round: usize) {
 fn restore_from_survivor(past: &Past, round: usize) {
     let mut lost = past.members.to_vec();
     lost.remove(round);
-    give_spare_disks(past, &lost);
+    past.give_spare_disks(&lost);
     if lost.len() == 1 {
         // `status` has a better way for two members, but this one must keep working.
         past.await_advice("replace");
@@ -96,7 +91,7 @@ fn restore_deleted_keys(past: &Past, round: usize) {
 
 fn restore_onto_spare_disks(past: &Past, round: usize) {
     past.type_command(&format!("imgbuild snapshot NAME ../backup-{round}.db"));
-    give_spare_disks(past, past.members);
+    past.give_spare_disks(past.members);
     past.type_command(&format!("imgbuild restore NAME ../backup-{round}.db"));
     add_users_again(past);
     // No node is left to remember that an ssh key was removed.

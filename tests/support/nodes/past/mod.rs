@@ -207,6 +207,13 @@ impl Past {
         self.sh(self.members[0], script);
     }
 
+    /// Starts these nodes from the disks of the first build.
+    #[track_caller]
+    pub fn give_spare_disks(&self, nodes: &[&str]) {
+        nodes.iter().for_each(|node| self.nodes.replace_disk(node));
+        nodes.iter().for_each(|node| self.nodes.power_on(node));
+    }
+
     /// Returns the smallest quota of all members, in bytes.
     #[track_caller]
     pub fn quota(&self) -> u64 {

@@ -1,8 +1,8 @@
 //! Any tampering with a release is detected, and the error says what changed and where.
 
-use super::forger::{edit, fix_manifest, fix_provenance, fix_sums};
-use super::{IMAGE, SUMS, names, published, text, verify};
 use crate::support::fixtures::inputs::{assert_says, sha256};
+use crate::support::fixtures::published::forger::{edit, fix_manifest, fix_provenance, fix_sums};
+use crate::support::fixtures::published::{IMAGE, SUMS, names, published, text, verify};
 use crate::support::{must, must_fail, run, scratch, tool};
 use serde_json::json;
 use std::path::Path;
