@@ -2,10 +2,11 @@
 //! boot instead.
 
 use crate::support::fixtures::inputs::own_recipe;
-use crate::support::scratch;
+use crate::support::nodes::containers::Containers;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
+use crate::support::{build, must, scratch};
 
 const NODE: &str = "n0";
 
@@ -87,16 +88,15 @@ fn first_boot_completes_the_installation_and_a_restart_keeps_it() {
 fn create_main_cluster_false_leaves_postgresql_without_a_cluster() {
     const SETTING: &str = "[[file]]\npath = \"/etc/postgresql-common/createcluster.d/no-main.conf\"\n\
                            content = \"create_main_cluster = false\\n\"\n";
-    let _slot = boot_slots::machine();
-    let (dir, out) = (scratch(), scratch());
+    let dir = scratch();
     let recipe = own_recipe(dir.path(), "debian");
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, format!("{text}\n{SETTING}")).unwrap();
-    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &["--memory", "768"]);
-    cluster.wait_clean(&[NODE], 900);
-    let mut console = Console::connect(&cluster.console_socket(NODE), 300);
-    let result = console.run("systemctl show -P Result postgresql-17-setup.service | cat");
-    assert_eq!(result, "exec-condition");
-    assert_eq!(console.run("find /var/lib/postgresql -name PG_VERSION"), "");
-    cluster.quit();
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let nodes = Containers::start(&recipe, &out, "10.46.0.1/24", &[NODE]);
+    nodes.wait_running(NODE);
+    let sh = |script| must(&mut nodes.shell(NODE, script));
+    let result = sh("systemctl show -P Result postgresql-17-setup.service");
+    assert_eq!(result, "exec-condition\n");
+    assert_eq!(sh("find /var/lib/postgresql -name PG_VERSION"), "");
 }

@@ -23,7 +23,9 @@ fn enrols_keys_and_encrypts_the_disk() {
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
     keys_are_out_of_reach(&mut console);
     agent_reads_layers_in_use(&mut console);
-    live_changes::assert_applied(&node.recipe, &mut node.imgbuild("deploy"), &mut console);
+    live_changes::assert_applied(&node.recipe, &mut node.imgbuild("deploy"), |script| {
+        console.run(script)
+    });
     assert!(!console.run("dmsetup ls").contains("switch"));
     drop(console);
     let status = node.status();

@@ -26,7 +26,9 @@ fn rejects_changed_boot_files_and_survives_a_new_tpm() {
     );
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
     changed_files_are_not_approved(&node, &mut console);
-    live_changes::assert_applied(&node.recipe, &mut node.imgbuild("deploy"), &mut console);
+    live_changes::assert_applied(&node.recipe, &mut node.imgbuild("deploy"), |script| {
+        console.run(script)
+    });
     drop(console);
     let status = node.status();
     assert!(

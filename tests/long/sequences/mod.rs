@@ -2,6 +2,7 @@
 
 mod booted;
 mod known;
+mod late;
 mod pending;
 mod random;
 mod undeployed;

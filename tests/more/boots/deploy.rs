@@ -56,7 +56,7 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     fs_err::write(&recipe, &text).unwrap();
 
     let mut console = Console::connect(&cluster.console_socket(NODE), 120);
-    live_changes::assert_applied(&recipe, &mut deploy(), &mut console);
+    live_changes::assert_applied(&recipe, &mut deploy(), |script| console.run(script));
     let kept = cluster.get(NODE, "kept");
     assert_eq!(kept.as_deref(), Some("through everything"));
     cluster.quit();

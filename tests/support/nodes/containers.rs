@@ -202,8 +202,7 @@ impl Containers {
             umount "$0/var"
             until [ -z "$(losetup --associated "$0/var.img")" ]; do sleep 0.1; done
             truncate --size "+$1M" "$0/var.img"
-            e2fsck -f -p "$0/var.img"
-            resize2fs "$0/var.img"
+            resize2fs -f "$0/var.img"
             mount -o "loop,$options" "$0/var.img" "$0/var""#;
         let mut shell = Command::new("nsenter");
         shell.args(["--mount", "--target", &self.supervisor.id().to_string()]);

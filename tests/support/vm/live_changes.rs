@@ -1,15 +1,13 @@
 //! Deploys without a reboot, as a part of other boots.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, replace_in};
-use crate::support::must_fail;
 use crate::support::nodes::first_year::done;
 use crate::support::vm::cluster::Cluster;
-use crate::support::vm::console::Console;
 use std::path::Path;
 use std::process::Command;
 
 /// Each service logs what it has read, and when it stops.
-const SERVICES: &str = r#"
+pub const SERVICES: &str = r#"
 [[file]]
 path = "/etc/app/conf"
 content = "echo line-1\n"
@@ -65,10 +63,6 @@ ExecStop=sh -c 'echo -%N >>/run/log.worker'
 """
 "#;
 
-/// Prints a checksum of the files that [`assert_applied`] changes.
-pub const FILES: &str = "set -- /etc/app/* /etc/systemd/system/worker* /etc/systemd/system/*/worker*; \
-                                { stat -c '%N %f %u %g' $@; cat $@; } | md5sum";
-
 /// Reduces a built-in recipe to its first node, and adds [`SERVICES`].
 pub fn add_services(recipe: &Path) {
     keep_few_modules(recipe);
@@ -94,9 +88,10 @@ pub fn start(recipe: &Path, out: &Path) -> Cluster {
     Cluster::start(recipe.to_str().unwrap(), out, &options)
 }
 
-/// Changes a line, a mode and a PEM file of [`SERVICES`], and replaces a unit.
-pub fn assert_applied(recipe: &Path, deploy: &mut Command, console: &mut Console) {
-    console.run("boot=$(cat /proc/sys/kernel/random/boot_id)");
+/// Changes a line, a mode and a PEM file of [`SERVICES`], and replaces a unit. `sh` runs a script on the node.
+pub fn assert_applied(recipe: &Path, deploy: &mut Command, mut sh: impl FnMut(&str) -> String) {
+    const READ_BOOT_ID: &str = "cat /proc/sys/kernel/random/boot_id";
+    let boot_id = sh(READ_BOOT_ID);
     for (old, new) in [
         ("line-1", "line-2"),
         ("0644", "0600"),
@@ -107,18 +102,9 @@ pub fn assert_applied(recipe: &Path, deploy: &mut Command, console: &mut Console
     }
     let node = done(deploy);
     assert_eq!(node["reboots"], false, "{node}");
-    console.run("[ $boot = $(cat /proc/sys/kernel/random/boot_id) ]");
+    assert_eq!(sh(READ_BOOT_ID), boot_id);
     assert_says(
-        &console.run("echo $(stat -c %a /etc/app/private; cat /run/log.*)."),
+        &sh("echo $(stat -c %a /etc/app/private; cat /run/log.*)."),
         &["600 line-1 line-2 client client pem-2 +worker-1 -worker-1 +worker-2."],
     );
-}
-
-/// Deploys a line with which the service crashes, and then restores the recipe.
-pub fn assert_crash_loop_rolls_back(recipe: &Path, deploy: &mut Command) {
-    let crash = "echo unknown setting >&2; exit 1";
-    replace_in(recipe, "echo line-2", crash);
-    let error = must_fail(deploy.args(["--rollback-after", "90"]), 9);
-    assert_says(&error, &["rolled back", "app.service", "unknown setting"]);
-    replace_in(recipe, crash, "echo line-2");
 }
