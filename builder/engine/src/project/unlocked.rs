@@ -18,6 +18,9 @@ fn format_lines(lines: &[UnlockedLine]) -> String {
 
 impl Classified for UnlockedEdits {
     fn class(&self) -> ErrorClass {
-        Failure::Lock.hint("to pin these changes, run `imgbuild lock NAME`; or else undo them")
+        Failure::Lock.hint(
+            "to pin these changes, run `imgbuild lock NAME`. To leave them out, undo them, or build from the \
+             commit that was deployed",
+        )
     }
 }
