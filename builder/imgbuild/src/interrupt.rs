@@ -5,10 +5,17 @@ use crate::terminal::Terminal;
 use imgbuild_base::{Failure, with_causes};
 use imgbuild_engine::output::partial;
 use imgbuild_operate::unfinished;
+use rustix::process::{Pid, Signal, kill_process};
+use std::io;
+use std::process::{Command, Output};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
 
 /// The exit code of an interrupted run (128 + SIGINT, following the shell convention).
 pub(crate) const EXIT_CODE: i32 = 130;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 static PENDING: AtomicBool = AtomicBool::new(false);
 static DEFERRED: AtomicBool = AtomicBool::new(false);
@@ -42,4 +49,26 @@ pub(crate) fn defer_interrupts() {
 /// Whether a deferred interrupt has been received.
 pub(crate) fn is_pending() -> bool {
     PENDING.load(Ordering::SeqCst)
+}
+
+/// Runs a program and passes interrupts on to it, so that no tunnel or watch outlives a `kill` of this process.
+pub(crate) fn run_until_interrupted(command: &mut Command) -> io::Result<Output> {
+    defer_interrupts();
+    let child = command.spawn()?;
+    let pid = Pid::from_child(&child);
+    let (sender, ended) = channel();
+    std::thread::spawn(move || sender.send(child.wait_with_output()));
+    let mut is_signalled = false;
+    loop {
+        match ended.recv_timeout(POLL_INTERVAL) {
+            Ok(output) => return output,
+            Err(RecvTimeoutError::Timeout) if is_pending() && !is_signalled => {
+                is_signalled = true;
+                // It may have just exited.
+                let _ = kill_process(pid, Signal::TERM);
+            }
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(error) => return Err(io::Error::other(error)),
+        }
+    }
 }

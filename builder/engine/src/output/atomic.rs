@@ -33,13 +33,14 @@ impl PendingFile {
     pub fn begin(target: &Path) -> io::Result<Self> {
         let path = partial_path(target)?;
         loop {
-            let (partial, file) = match PartialPath::create(path.clone(), create_private) {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                    remove_leftover(target)?;
-                    continue;
-                }
-                created => created?,
-            };
+            let (partial, file) =
+                match PartialPath::create(|| Ok((path.clone(), create_private(&path)?))) {
+                    Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                        remove_leftover(target)?;
+                        continue;
+                    }
+                    created => created?,
+                };
             if lock_if_still_at(&file, &path)? {
                 return Ok(Self {
                     partial,

@@ -26,7 +26,7 @@ pub use atomic::{
     FileVisibility, PendingFile, make_private_dir, put_file, put_new_file, put_text, replace_file,
     sync_directory_of,
 };
-pub use temporary::{private_socket_dir, private_temp_dir, socket_temp_root};
+pub use temporary::{TemporaryDir, private_socket_dir, private_temp_dir};
 
 use crate::output::journal::BuildJournal;
 use crate::output::names::NameTemplate;

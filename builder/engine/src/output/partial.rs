@@ -10,12 +10,19 @@ fn lock_registry() -> MutexGuard<'static, Vec<PathBuf>> {
     PARTIAL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Removes all unfinished paths before the process exits. Anything that cannot be removed is
-/// cleaned up by the next run.
+/// Removes all unfinished paths, and keeps other threads from creating more: the process must exit afterwards.
 pub fn remove_all() {
-    for path in lock_registry().iter() {
-        let _ = remove_path(path);
+    /// Another thread may still add files to a directory.
+    const ATTEMPTS: usize = 10;
+    let all = lock_registry();
+    for path in all.iter() {
+        // The last error is that it does not exist.
+        let _ = (0..ATTEMPTS).try_for_each(|_| match remove_path(path) {
+            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
+            removed => removed,
+        });
     }
+    std::mem::forget(all);
 }
 
 fn remove_path(path: &Path) -> io::Result<()> {
@@ -41,13 +48,12 @@ impl PartialPath {
         Self::register(path, &mut lock_registry())
     }
 
-    /// Calls `create` and registers the path if it succeeds, with no interrupt in between.
+    /// Registers the path that `create` has created, with no interrupt in between.
     pub(super) fn create<T>(
-        path: PathBuf,
-        create: impl FnOnce(&Path) -> io::Result<T>,
+        create: impl FnOnce() -> io::Result<(PathBuf, T)>,
     ) -> io::Result<(Self, T)> {
         let mut all = lock_registry();
-        let created = create(&path)?;
+        let (path, created) = create()?;
         Ok((Self::register(path, &mut all), created))
     }
 

@@ -1,12 +1,11 @@
 //! Loads a recipe as it is in a git revision.
 
-use crate::output::private_temp_dir;
+use crate::output::{TemporaryDir, private_temp_dir};
 use crate::project::Project;
 use imgbuild_base::{AnyError, Failure, Untrusted};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use tempfile::TempDir;
 
 const OTHER_WAY: &str = "or compare two recipes: `imgbuild diff OLD NEW`";
 
@@ -18,7 +17,7 @@ const MAX_EDITS: usize = 20;
 pub struct Revision {
     pub project: Project,
     pub name: String,
-    _files: TempDir,
+    _files: TemporaryDir,
 }
 
 impl Revision {
@@ -27,7 +26,7 @@ impl Revision {
     pub fn check_out(project: &Project, revision: &str) -> Result<Self, AnyError> {
         let recipe = std::path::absolute(project.path()?)?;
         let (dir, name) = (recipe.parent().unwrap_or(&recipe), recipe.file_name());
-        let scratch = private_temp_dir("imgbuild-diff-")?;
+        let scratch = private_temp_dir("imgbuild-diff-")?.remove_even_after_kill()?;
         let (index, files) = (scratch.path().join("index"), scratch.path().join("files"));
         fs_err::create_dir(&files)?;
         let git = |args: &[&str]| run_git(dir, Some(&index), args.iter().map(OsStr::new));

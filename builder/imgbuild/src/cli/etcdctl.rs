@@ -5,6 +5,7 @@ use super::args::{EtcdctlArgs, GlobalArgs};
 use super::cache;
 use super::operate::ClusterConnection;
 use crate::failure::Result;
+use crate::interrupt;
 use crate::terminal::Terminal;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::Failure;
@@ -18,7 +19,7 @@ use std::process::Command;
 /// Runs `imgbuild etcdctl`.
 pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlArgs) -> Result<()> {
     let cluster = ClusterConnection::to_members(terminal, &args.cluster)?;
-    let dir = private_temp_dir("imgbuild-")?;
+    let dir = private_temp_dir("imgbuild-")?.remove_even_after_kill()?;
     let mut program = etcdctl_command(terminal, global, args, dir.path())?;
     let credentials = &cluster.credentials;
     let file = |name: &str, text: &[u8]| write_private(&dir.path().join(name), text);
@@ -27,7 +28,7 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
         .iter()
         .map(|place| place.endpoint.to_string())
         .collect();
-    let status = program
+    program
         .env("ETCDCTL_ENDPOINTS", endpoints.join(","))
         .env("ETCDCTL_CACERT", file("ca.crt", &credentials.ca)?)
         .env(
@@ -35,9 +36,14 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
             file("client.crt", &credentials.certificate)?,
         )
         .env("ETCDCTL_KEY", file("client.key", &credentials.key)?)
-        .args(&args.words)
-        .status()
-        .map_err(|error| Failure::Other.error(format!("starting etcdctl: {error}")))?;
+        .args(&args.words);
+    let status = interrupt::run_until_interrupted(&mut program)
+        .map_err(|error| Failure::Other.error(format!("starting etcdctl: {error}")))?
+        .status;
+    if interrupt::is_pending() {
+        drop(dir);
+        std::process::exit(interrupt::EXIT_CODE);
+    }
     if status.success() {
         Ok(())
     } else {

@@ -10,13 +10,7 @@ use imgbuild_base::Failure;
 use imgbuild_engine::project::Project;
 use imgbuild_operate::node::{NodeError, SSH_FAILURE};
 use imgbuild_operate::node_access::NodeAccess;
-use rustix::process::{Pid, Signal, kill_process};
-use std::io;
-use std::process::{Command, Output, Stdio};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
-
-const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(100);
+use std::process::Stdio;
 
 /// Runs `imgbuild ssh`, and exits with the code of the remote command.
 pub(super) fn ssh(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<()> {
@@ -41,7 +35,8 @@ fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i3
         ssh.args(["-o", "BatchMode=yes"]);
         ssh.stdout(Stdio::piped()).stderr(Stdio::piped());
     }
-    let output = run_until_interrupted(ssh.args(&args.words)).map_err(NodeError::NoSsh)?;
+    let output =
+        interrupt::run_until_interrupted(ssh.args(&args.words)).map_err(NodeError::NoSsh)?;
     if interrupt::is_pending() {
         return Ok(interrupt::EXIT_CODE);
     }
@@ -59,28 +54,6 @@ fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i3
             Err(Failure::Cluster.error(format!("the command exited with {exit_code} on {name}")))
         }
         code => Ok(code),
-    }
-}
-
-/// Runs ssh and passes interrupts on to it, so that no tunnel outlives a `kill` of this process.
-fn run_until_interrupted(ssh: &mut Command) -> io::Result<Output> {
-    interrupt::defer_interrupts();
-    let child = ssh.spawn()?;
-    let pid = Pid::from_child(&child);
-    let (sender, ended) = channel();
-    std::thread::spawn(move || sender.send(child.wait_with_output()));
-    let mut is_signalled = false;
-    loop {
-        match ended.recv_timeout(INTERRUPT_POLL_INTERVAL) {
-            Ok(output) => return output,
-            Err(RecvTimeoutError::Timeout) if interrupt::is_pending() && !is_signalled => {
-                is_signalled = true;
-                // It may have just exited.
-                let _ = kill_process(pid, Signal::TERM);
-            }
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(error) => return Err(io::Error::other(error)),
-        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The connection to a rescue system. It uses the user's ssh and its settings, except for host keys.
 
 use imgbuild_base::{AnyError, Failure, Untrusted, quoted};
-use imgbuild_engine::output::private_socket_dir;
+use imgbuild_engine::output::{TemporaryDir, private_socket_dir};
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -49,7 +49,7 @@ const REBOOT: &str = include_str!("../../../../overlays/install/reboot");
 pub struct UnverifiedHost {
     name: String,
     options: Vec<String>,
-    dir: tempfile::TempDir,
+    dir: TemporaryDir,
 }
 
 #[derive(Debug)]

@@ -4,13 +4,12 @@
 
 use super::held::HeldLocks;
 use super::logins::Logins;
-use super::signer::{SigningSocket, remove_abandoned};
+use super::signer::SigningSocket;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Failure, NodeName, with_causes};
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_cluster::access::{deploy_key, known_hosts};
-use imgbuild_engine::output::partial::PartialPath;
-use imgbuild_engine::output::private_socket_dir;
+use imgbuild_engine::output::{TemporaryDir, private_socket_dir};
 use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
@@ -21,22 +20,19 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-/// Prefix of the temporary directories.
-const PREFIX: &str = "imgbuild-";
-
 /// A key exchange is slow on a small, busy board.
 const CONNECT_TIMEOUT: &str = "ConnectTimeout=45";
 const SHORT_CONNECT_TIMEOUT: &str = "ConnectTimeout=15";
 
 /// A temporary directory with the public keys, the signing agent's socket and ssh's control
-/// sockets. It is removed on drop or interruption; the next run cleans up after a killed one.
+/// sockets.
 #[derive(Debug)]
 pub struct SshKeys {
     /// The node locks that this run holds.
     pub(super) held: HeldLocks,
     pub(crate) logins: Arc<Logins>,
     signer: SigningSocket,
-    dir: PartialPath,
+    dir: TemporaryDir,
     connect_timeout: &'static str,
 }
 
@@ -48,7 +44,6 @@ impl SshKeys {
         hosts: HostKeyGenerations,
         logins: Arc<Logins>,
     ) -> Result<Self, AnyError> {
-        remove_abandoned(&imgbuild_engine::output::socket_temp_root(), PREFIX);
         // While the secret is being replaced, some nodes accept only the former one's key.
         let keys = secret.history().take(2).map(deploy_key);
         let keys = keys.collect::<Result<Vec<_>, _>>()?;
@@ -68,8 +63,7 @@ impl SshKeys {
         agent: SshAgent,
         logins: Arc<Logins>,
     ) -> io::Result<Self> {
-        let dir = private_socket_dir(PREFIX)?;
-        let dir = PartialPath::new(dir.keep());
+        let dir = private_socket_dir("imgbuild-")?;
         write_private(&dir.path().join("key.pub"), public)?;
         write_private(&dir.path().join("known_hosts"), known)?;
         Ok(Self {

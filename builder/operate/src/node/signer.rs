@@ -1,7 +1,6 @@
 //! A minimal ssh agent (`IdentityAgent` in ssh_config(5)), so that the private key never leaves
 //! this process's memory.
 
-use fs_err as fs;
 use imgbuild_pki::SshAgent;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -78,26 +77,6 @@ fn serve_connection(agent: &SshAgent, mut stream: UnixStream) -> io::Result<()> 
     }
 }
 
-/// Cleans up after killed runs: removes directories in `place` that start with `prefix` and whose
-/// socket has no listener.
-pub(super) fn remove_abandoned(place: &Path, prefix: &str) {
-    // Ignore errors: such directories belong to other users.
-    let Ok(entries) = fs::read_dir(place) else {
-        return;
-    };
-    for entry in entries.flatten() {
-        let is_named = entry.file_name().to_string_lossy().starts_with(prefix);
-        let socket = entry.path().join(SOCKET);
-        let is_refused = || {
-            let refused = UnixStream::connect(&socket).err();
-            refused.is_some_and(|error| error.kind() == ErrorKind::ConnectionRefused)
-        };
-        if is_named && is_refused() {
-            let _ = fs::remove_dir_all(entry.path());
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -117,7 +96,7 @@ mod tests {
         .unwrap();
         let file = |name: &str, text: &str| {
             let path = dir.path().join(name);
-            fs::write(&path, text).unwrap();
+            fs_err::write(&path, text).unwrap();
             path
         };
         let public = file("key.pub", key.public());
@@ -135,25 +114,7 @@ mod tests {
             .arg(signers)
             .arg("-s")
             .arg(dir.path().join("data.sig"));
-        check.stdin(fs::File::open(data).unwrap().into_parts().0);
+        check.stdin(fs_err::File::open(data).unwrap().into_parts().0);
         assert!(check.status().unwrap().success());
-    }
-
-    #[test]
-    fn removes_directories_of_killed_runs() {
-        let place = tempfile::tempdir().unwrap();
-        let [killed, alive, other] = ["it-a", "it-b", "other"].map(|name| {
-            let dir = place.path().join(name);
-            fs::create_dir(&dir).unwrap();
-            dir
-        });
-        drop(UnixListener::bind(killed.join(SOCKET)).unwrap());
-        drop(UnixListener::bind(other.join(SOCKET)).unwrap());
-        let _listener = UnixListener::bind(alive.join(SOCKET)).unwrap();
-        remove_abandoned(place.path(), "it-");
-        assert_eq!(
-            [killed, alive, other].map(|dir| dir.exists()),
-            [false, true, true]
-        );
     }
 }

@@ -5,10 +5,9 @@
 
 use crate::api::{Credentials, Endpoint, EtcdClient};
 use crate::process::ChildProcess;
-use crate::unfinished::release_at_end;
 use imgbuild_base::{AnyError, Epoch, Failure, Untrusted, input};
 use imgbuild_engine::host_etcd;
-use imgbuild_engine::output::make_private_dir;
+use imgbuild_engine::output::TemporaryDir;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::{
     AltName, Authority, AuthoritySpec, CertificateUsage, ClusterSecret, KeyKind, KeyLabel,
@@ -18,9 +17,8 @@ use imgbuild_recipe::resolved::ROOT;
 use std::error::Error;
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, TcpListener};
-use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Enough to load the largest database from a slow disk.
@@ -45,45 +43,27 @@ const SERVER_ARGS: [&str; 8] = [
     "--log-level=error",
 ];
 
-/// Waits for the end of its input. etcd dies at the same moment, and may still create a file.
-const REMOVER: &str =
-    r#"trap '' INT TERM HUP; read -r _; rm -rf "$1" || { sleep 1; rm -rf "$1"; }"#;
-
-/// A private directory that is removed however this process ends.
-struct WorkDir {
-    path: PathBuf,
-    /// Outlives even a `kill -9`, which closes its input.
-    remover: Child,
-}
+/// The directory of etcdutl and etcd, with the snapshot's data.
+struct WorkDir(TemporaryDir);
 
 impl WorkDir {
     const NAME: &str = ".imgbuild-restore";
 
     fn create(out: &Path) -> io::Result<Self> {
-        let path = std::path::absolute(out.join(Self::NAME))?;
-        make_private_dir(&path)?;
-        let on_interrupt = path.clone();
-        release_at_end(Some(Box::new(|| {
-            drop(fs_err::remove_dir_all(on_interrupt))
-        })));
-        let remover = Command::new("/bin/sh")
-            .args(["-c", REMOVER, "sh"])
-            .arg(&path)
-            .env_clear()
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
-        Ok(Self { path, remover })
+        let dir = TemporaryDir::create_at(&out.join(Self::NAME))?;
+        Ok(Self(dir.remove_even_after_kill()?))
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
     }
 
     fn spawn(&self, command: &mut Command) -> io::Result<ChildProcess> {
-        let (log, _) = fs_err::File::create(self.path.join("log"))?.into_parts();
+        let (log, _) = fs_err::File::create(self.path().join("log"))?.into_parts();
         // etcd also takes its settings from the environment.
         command
             .env_clear()
-            .current_dir(&self.path)
+            .current_dir(self.path())
             .args(MEMBER_ARGS);
         ChildProcess::start(
             command
@@ -94,7 +74,7 @@ impl WorkDir {
     }
 
     fn unpack(&self, etcdutl: &mut Command, snapshot: &mut impl Read) -> Result<(), AnyError> {
-        let copy = self.path.join("snapshot");
+        let copy = self.path().join("snapshot");
         io::copy(snapshot, &mut fs_err::File::create(&copy)?)?;
         etcdutl.args(["snapshot", "restore", "snapshot"]);
         if !self.spawn(etcdutl)?.wait()?.success() {
@@ -105,16 +85,9 @@ impl WorkDir {
 
     /// Returns an error with the last line that the program has printed.
     fn error_from_log(&self, what: &str) -> AnyError {
-        let log = input::read_to_string(self.path.join("log")).unwrap_or_default();
+        let log = input::read_to_string(self.path().join("log")).unwrap_or_default();
         let last = log.lines().next_back().unwrap_or("no error message");
         Failure::Other.error(format!("{what}: {}", Untrusted(last)))
-    }
-}
-
-impl Drop for WorkDir {
-    fn drop(&mut self) {
-        // This closes its input first. After a failure, the next restore tries again.
-        let _ = self.remover.wait();
     }
 }
 
@@ -159,9 +132,9 @@ impl LocalEtcd {
         dir.unpack(&mut etcdutl, snapshot)?;
 
         let credentials = issue_credentials().map_err(|error| Failure::Other.error(error))?;
-        fs_err::write(dir.path.join("ca.crt"), &credentials.ca)?;
-        fs_err::write(dir.path.join("root.crt"), &credentials.certificate)?;
-        fs_err::write(dir.path.join("root.key"), &credentials.key)?;
+        fs_err::write(dir.path().join("ca.crt"), &credentials.ca)?;
+        fs_err::write(dir.path().join("root.crt"), &credentials.certificate)?;
+        fs_err::write(dir.path().join("root.key"), &credentials.key)?;
         let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
         let at = Endpoint::loopback(free.port());
         etcd.args(SERVER_ARGS)
@@ -226,34 +199,4 @@ fn issue_credentials() -> Result<Credentials, Box<dyn Error + Send + Sync>> {
         certificate: issued.pem().into(),
         key: issued.key.expose().into(),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use nix::sys::signal::{Signal, raise};
-    use std::os::unix::process::ExitStatusExt as _;
-
-    /// Set for the copy of the test that gets killed.
-    const VICTIM: &str = "RESTORE_TEST_DIRECTORY";
-
-    #[test]
-    fn work_directory_is_removed_after_kill_9() {
-        if let Some(out) = std::env::var_os(VICTIM) {
-            let dir = WorkDir::create(Path::new(&out)).unwrap();
-            fs_err::write(dir.path.join("snapshot"), "private").unwrap();
-            raise(Signal::SIGKILL).unwrap();
-        }
-        let out = tempfile::tempdir().unwrap();
-        let victim = Command::new(std::env::current_exe().unwrap())
-            .arg("work_directory_is_removed_after_kill_9")
-            .env(VICTIM, out.path())
-            .output();
-        assert_eq!(victim.unwrap().status.signal(), Some(9));
-        let deadline = Instant::now() + Duration::from_secs(120);
-        while out.path().join(WorkDir::NAME).exists() {
-            assert!(Instant::now() < deadline, "it is still there");
-            std::thread::sleep(POLL_INTERVAL);
-        }
-    }
 }

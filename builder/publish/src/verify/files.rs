@@ -7,7 +7,7 @@ use crate::release::{MANIFEST, SIGNATURE, SUMS};
 use imgbuild_attest::{Manifest, ReleasePath, Sums};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Digest, Events, Hasher};
-use imgbuild_engine::output::private_temp_dir;
+use imgbuild_engine::output::{TemporaryDir, private_temp_dir};
 use imgbuild_fetch::{FetchError, FetchItem, Fetcher, ItemError, Length, PartialFile, Sink};
 use imgbuild_formats::source::FileSource;
 use rayon::prelude::*;
@@ -30,7 +30,7 @@ pub(super) struct ReleaseFiles {
     sums: Sums,
     files: BTreeMap<ReleasePath, PathBuf>,
     /// Keeps the directory of downloaded files alive.
-    _fetched: Option<tempfile::TempDir>,
+    _fetched: Option<TemporaryDir>,
 }
 
 impl ReleaseFiles {

@@ -66,7 +66,7 @@ fn run_cluster(
     built: &BuildOutput,
 ) -> Result<i32> {
     interrupt::defer_interrupts();
-    let scratch = private_temp_dir("imgbuild-")?;
+    let scratch = private_temp_dir("imgbuild-")?.remove_even_after_kill()?;
     let work = args
         .work_dir
         .clone()
