@@ -1,7 +1,10 @@
-//! Known leaks and wrong results stop `check`, `release` and a first build, but not a new disk.
+//! Known leaks and wrong results stop `check`, `release` and a build of all disks, but not one node's new disk.
 
-use crate::support::fixtures::inputs::{assert_says, own_recipe, replace_in, write_secret};
+use crate::support::fixtures::inputs::{
+    assert_says, keep_few_modules, own_recipe, replace_in, small_copy, write_secret,
+};
 use crate::support::fixtures::small_cluster::Small;
+use crate::support::program::terminal::run_on_terminal;
 use crate::support::vm::secured_node::shell_in;
 use crate::support::{imgbuild, must, must_fail, repository, run, scratch};
 use imgbuild_engine::output::put_new_file;
@@ -29,7 +32,9 @@ fn assert_stops_only_new_clusters(home: &Small, says: &[&str]) {
     }
     must(&mut home.imgbuild(&["secret", "fingerprint", "home"]));
     must(home.build().args(["--node", "etcd-0"]));
-    must(&mut home.build());
+    // An earlier build does not prove that the cluster exists.
+    let error = must_fail(&mut home.build(), 3);
+    assert_says(&error, &[says, &["--node NODE"]].concat());
 }
 
 #[test]
@@ -59,6 +64,23 @@ fn leak_in_the_recipe_is_an_error_with_its_line() {
         let home = with_sections(sections);
         write_secret(&home.join("home.secret"));
         assert_stops_only_new_clusters(&home, &[says, "home.toml:"]);
+    }
+}
+
+#[test]
+fn firewall_that_nothing_can_load_is_an_error() {
+    let dir = scratch();
+    let recipe = small_copy(dir.path(), "vm-3node");
+    keep_few_modules(&recipe);
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    for (path, package) in [
+        ("/etc/nftables.conf", "\"nftables\""),
+        ("/etc/iptables/rules.v4", "\"iptables-persistent\""),
+    ] {
+        let file = format!("[[file]]\npath = '{path}'\ncontent = ''\n");
+        fs_err::write(&recipe, format!("{text}{file}")).unwrap();
+        let error = must_fail(imgbuild().arg("check").arg(&recipe), 3);
+        assert_says(&error, &["can load", "[firewall]", package]);
     }
 }
 
@@ -163,7 +185,7 @@ fn release_publishes_no_password_from_debconf() {
 }
 
 #[test]
-fn only_a_new_cluster_is_refused_postgresql_on_two_architectures() {
+fn postgresql_on_two_architectures_is_an_error() {
     let home = Small::new();
     must(&mut home.build());
     replace_in(
@@ -174,11 +196,19 @@ fn only_a_new_cluster_is_refused_postgresql_on_two_architectures() {
     let arm = "[[node]]\nname = 'arm'\naddress = '10.1.1.11'\nimage.arch = 'arm64'\n[[node]]";
     replace_in(&home.join("home.toml"), "[[node]]", arm);
     // The lock lacks the package, so `check` fails in any case.
-    let is_refused = || {
-        let printed = run(&mut home.imgbuild(&["check", "home"])).stderr;
-        String::from_utf8_lossy(&printed).contains("give them the same `arch`")
-    };
-    assert!(!is_refused());
-    fs_err::remove_dir_all(home.join("images")).unwrap();
-    assert!(is_refused());
+    let printed = run(&mut home.imgbuild(&["check", "home"])).stderr;
+    let printed = String::from_utf8_lossy(&printed);
+    assert_says(&printed, &["give them the same `arch`", "--node"]);
+}
+
+#[test]
+fn leak_stops_flashing_all_cards() {
+    let dir = scratch();
+    let recipe = small_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let role = "[[etcd.role]]\nname = 'app'\nread = ['/app/*']\n";
+    fs_err::write(&recipe, text + role).unwrap();
+    let (code, printed) = run_on_terminal(imgbuild().arg("flash").arg(&recipe).arg("--all"), "");
+    assert_eq!(code, Some(3), "{printed}");
+    assert_says(&printed, &["flash ", " NODE"]);
 }

@@ -18,6 +18,7 @@ mod init;
 mod init_copies;
 mod keys;
 mod private_files;
+mod release_dirs;
 mod secret_file;
 mod secret_replace;
 mod shorthand;

@@ -51,16 +51,9 @@ pub fn check_inputs(
     let sources = check.check_files();
     let is_buildable = check.report.errors.is_empty();
     let file = SecretFile::new(&options.secret, project.secret_path());
-    check
-        .report
-        .errors
-        .extend(hazards::find(project, file.path(), &sources));
-    if !hazards::has_earlier_build(&check.out()) {
-        check
-            .report
-            .errors
-            .extend(hazards::find_mixed_postgres(project));
-    }
+    let errors = &mut check.report.errors;
+    errors.extend(hazards::find(project, file.path(), &sources));
+    errors.extend(hazards::find_mixed_postgres(project));
     let secret = match secrets {
         SecretCheck::Read => check.check_secrets(lock.as_ref()),
         SecretCheck::Skip => None,

@@ -7,6 +7,7 @@ use crate::stage::{OperationStage, StageCallback};
 use imgbuild_base::AnyError;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::make_private_dir;
+use imgbuild_engine::project::release_dirs;
 use imgbuild_engine::project::request::BuildRequest;
 use std::path::{Path, PathBuf};
 
@@ -28,6 +29,7 @@ pub(crate) fn save(
 /// Returns the output directory, after creating it if necessary.
 pub(crate) fn output_dir(request: &BuildRequest) -> Result<&Path, AnyError> {
     let dir = &request.out;
+    release_dirs::warn(&request.project, dir, &request.events);
     if !dir.exists() {
         make_private_dir(dir)?;
         keep_out_of_git(PrivateFile::Directory(dir), &request.events);

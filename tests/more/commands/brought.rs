@@ -47,7 +47,7 @@ impl Owner {
         fs_err::write(self.dir.path().join(name), text).unwrap();
     }
 
-    /// Asserts that `check` and a first build refuse the recipe, but a disk for a running cluster does not.
+    /// Asserts that `check` and a build of all disks refuse the recipe, but a disk for a running cluster does not.
     #[track_caller]
     fn assert_refused_except_for_recovery(&self, says: &[&str]) {
         let error = must_fail(&mut self.bash("imgbuild check $RECIPE"), 3);

@@ -3,7 +3,7 @@
 use crate::support::fixtures::inputs::{assert_says, sha256};
 use crate::support::fixtures::published::forger::{edit, fix_manifest, fix_provenance, fix_sums};
 use crate::support::fixtures::published::{IMAGE, SUMS, names, published, text, verify};
-use crate::support::{must, must_fail, run, scratch, tool};
+use crate::support::{imgbuild, must, must_fail, run, scratch, tool};
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
@@ -371,4 +371,26 @@ fn verify_strips_terminal_escape_sequences() {
             );
         }
     }
+}
+
+#[test]
+fn commands_on_its_page_do_not_change_a_release() {
+    let (published, dir) = (published(), scratch());
+    let (_copy, release) = published.copy();
+    for kind in ["toml", "lock"] {
+        let file = published.recipe.with_extension(kind);
+        fs_err::copy(&file, dir.path().join(file.file_name().unwrap())).unwrap();
+    }
+    let notes = text(&release.join("RELEASE.md"));
+    let line = notes
+        .lines()
+        .find(|line| line.starts_with("imgbuild build"));
+    let line = line.unwrap().replace("RELEASE", release.to_str().unwrap());
+    let words = Vec::from_iter(line.split(' ').skip(1));
+    must(imgbuild().args(&words).current_dir(&dir));
+    assert!(dir.path().join("images/vm-1node/admin/client.key").exists());
+
+    let error = must_fail(imgbuild().args(&words).current_dir(&release), 7);
+    assert_says(&error, &["is in the release"]);
+    must(&mut verify(&release, Some(published.key())));
 }

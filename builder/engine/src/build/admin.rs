@@ -4,6 +4,7 @@ use crate::output::ADMIN;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::{OutDir, make_private_dir};
 use crate::project::epoch::BuildTimes;
+use crate::project::release_dirs;
 use crate::project::request::BuildRequest;
 use imgbuild_base::{AnyError, Epoch, Kind, Tree, input};
 use imgbuild_pki::{BACKDATED_SECONDS, Certificate, ClusterSecret};
@@ -19,6 +20,7 @@ pub fn renew_admin(
         .composer(secret)?
         .with_secret_files(request.secret_files()?)
         .admin_bundle()?;
+    release_dirs::warn(&request.project, &request.out, &request.events);
     if !request.out.exists() {
         make_private_dir(&request.out)?;
         keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);

@@ -17,6 +17,7 @@ use crate::output::{OutDir, find_changed, make_private_dir, private_temp_dir, ss
 use crate::plan::BuildPlan;
 use crate::prepare::{self, BuildKeys, PrivateInputs};
 use crate::project::last_keys::check_output;
+use crate::project::release_dirs;
 use crate::project::request::BuildRequest;
 use crate::project::{boot_keys, hazards};
 use imgbuild_base::AnyError;
@@ -28,6 +29,7 @@ use std::time::Instant;
 /// Builds the images of a request.
 pub fn build(request: &BuildRequest) -> Result<BuildOutput, AnyError> {
     let started = Instant::now();
+    release_dirs::refuse(&request.project, &request.out)?;
     hazards::check_build(request)?;
     let plan = prepare::plan_checked(request)?;
     let inputs = PrivateInputs::read(request)?;
@@ -39,6 +41,7 @@ pub fn build(request: &BuildRequest) -> Result<BuildOutput, AnyError> {
 
 /// Makes the checks of a build that concern its recipe, its lock and its secret.
 pub fn check_before(request: &BuildRequest) -> Result<(), AnyError> {
+    release_dirs::refuse(&request.project, &request.out)?;
     hazards::check_build(request)?;
     request.project.check_edition()?;
     let secret = request
@@ -62,7 +65,7 @@ fn build_into(
     // The store and the shared layers: fetch, verify, compile and compose whatever is missing.
     let assembly = Assembly::realise(request, plan, request.boot_keys(&keys.secret)?)?;
     match assembly.check_config_lines() {
-        Err(error) if keys.is_new || hazards::is_first_build(request) => return Err(error),
+        Err(error) if keys.is_new || hazards::may_found_cluster(request) => return Err(error),
         Err(error) => request.events.warn(error.to_string()),
         Ok(()) => {}
     }

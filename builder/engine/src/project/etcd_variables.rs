@@ -36,7 +36,7 @@ pub(super) fn find_ignored(project: &Project, sources: &RecipeFiles) -> Option<A
 }
 
 /// Returns the text of the node's own files at or below `root`.
-fn read_files(
+pub(super) fn read_files(
     contents: &ContentResolver<'_>,
     node: &Node,
     root: &str,

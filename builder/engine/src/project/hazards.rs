@@ -1,10 +1,9 @@
-//! Known leaks and wrong results. They stop `check`, `release`, an ordinary deploy and a cluster's first
-//! build, but nothing that looks at a cluster or repairs it.
+//! Known leaks and wrong results. They stop `check`, `release`, an ordinary deploy and a build of all
+//! disks, but nothing that looks at a cluster or repairs it.
 
 use super::Project;
 use super::private::{find_exposed_secrets, find_tracked_inputs};
 use super::request::BuildRequest;
-use crate::output::ADMIN;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::RecipeFiles;
 use imgbuild_recipe::resolved::Warning;
@@ -55,13 +54,17 @@ pub(crate) fn find(project: &Project, secret: &Path, sources: &RecipeFiles) -> V
     found.extend(find_tracked_inputs(project, secret));
     found.extend(find_exposed_secrets(project, sources));
     found.extend(super::etcd_variables::find_ignored(project, sources));
+    found.extend(super::firewall_files::find_unloadable(project, sources));
     found
 }
 
-/// Fails for the first hazard, unless the cluster may exist, and so may need a new disk.
-pub(crate) fn check_build(request: &BuildRequest) -> Result<(), AnyError> {
-    if is_first_build(request) {
-        refuse(request)?;
+/// Fails for the first hazard, unless the request is for a new disk of a cluster that exists.
+pub fn check_build(request: &BuildRequest) -> Result<(), AnyError> {
+    if may_found_cluster(request) {
+        refuse(request).inspect_err(|_| {
+            let way_out = "to make a disk for a cluster that exists, name its node: --node NODE, or `flash NAME NODE`";
+            request.events.note(way_out.to_owned());
+        })?;
         return find_mixed_postgres(&request.project).map_or(Ok(()), Err);
     }
     if !list(request).is_empty() {
@@ -72,7 +75,7 @@ pub(crate) fn check_build(request: &BuildRequest) -> Result<(), AnyError> {
     Ok(())
 }
 
-/// An error only for a new cluster, because a running one may be on its way to a new architecture.
+/// No error for a deploy or a single disk, because a running cluster may be on its way to a new architecture.
 pub(crate) fn find_mixed_postgres(project: &Project) -> Option<AnyError> {
     let mut warnings = project.recipe.warnings.iter();
     let mixed = warnings.find(|warning| matches!(warning, Warning::MixedPostgres { .. }))?;
@@ -82,12 +85,8 @@ pub(crate) fn find_mixed_postgres(project: &Project) -> Option<AnyError> {
     ))
 }
 
-pub(crate) fn has_earlier_build(out: &Path) -> bool {
-    out.join(ADMIN).is_dir()
-}
-
-/// A new checkout has no earlier build either, so naming the nodes marks a cluster as existing.
-pub(crate) fn is_first_build(request: &BuildRequest) -> bool {
+/// Only naming the nodes marks a cluster as existing. An earlier build may just have been a trial.
+pub(crate) fn may_found_cluster(request: &BuildRequest) -> bool {
     let has_secret = request.secret().exists().unwrap_or(true);
-    !has_secret || !request.names_nodes && !has_earlier_build(&request.out)
+    !has_secret || !request.names_nodes
 }

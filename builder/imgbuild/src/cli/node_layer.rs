@@ -9,6 +9,7 @@ use imgbuild_engine::build;
 use imgbuild_engine::images::layout::LayerFile;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{make_private_dir, put_file};
+use imgbuild_engine::project::release_dirs;
 
 /// Runs `imgbuild node-layer`.
 pub(crate) fn node_layer(
@@ -19,11 +20,12 @@ pub(crate) fn node_layer(
     let build = args.keys.build_args(vec![args.node.clone()]);
     let build = build.with_expiry(args.expiry.policy());
     let request = build_request(terminal, &args.release.restrict(global), &args.name, &build)?;
-    import_release(&request, &args.release)?;
     let out = args
         .out
         .clone()
         .unwrap_or_else(|| request.out.join("layers"));
+    release_dirs::refuse(&request.project, &out)?;
+    import_release(&request, &args.release)?;
     let disks = build::node_disks(&request)?;
     make_private_dir(&out)?;
     keep_out_of_git(PrivateFile::Directory(&out), &terminal.events());

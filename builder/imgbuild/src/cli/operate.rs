@@ -8,6 +8,7 @@ use crate::messages::Message;
 use crate::messages::operate as messages;
 use crate::terminal::{Terminal, render_table};
 use imgbuild_engine::project::Project;
+use imgbuild_engine::project::release_dirs;
 use imgbuild_operate::access::{Credentials, NodeKeys};
 use imgbuild_operate::addresses::{self, ClusterAddresses, LocalCluster, MemberAddress};
 use imgbuild_operate::api::{Alarm, EtcdClient};
@@ -170,6 +171,7 @@ pub(crate) fn snapshot(terminal: &Terminal, args: &SnapshotArgs, size: ComparedS
         diagnosis
     });
     let (file, recipients) = (&args.file, recipients.as_ref());
+    release_dirs::warn(&Project::find(&args.cluster.name)?, file, &events);
     let saved = snapshot::save(&cluster.client, &diagnosis, file, recipients, &events)?;
     let look = match recipients {
         None => stage::INSPECT,

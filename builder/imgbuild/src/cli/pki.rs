@@ -11,6 +11,7 @@ use imgbuild_engine::output::{make_private_dir, put_file};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority;
 use imgbuild_engine::project::epoch::{self, BuildTimes};
+use imgbuild_engine::project::release_dirs;
 use imgbuild_engine::project::secret::SecretFile;
 use imgbuild_engine::project::secret::record::SecretRecord;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
@@ -180,6 +181,7 @@ fn issue_client(
     wanted: &ClientRequest<'_>,
     out: &Path,
 ) -> Result<()> {
+    release_dirs::refuse(project, out)?;
     let issued = composer.issue_client_certificate(wanted)?;
     let until = issued.certificate.validity().not_after();
     let name = file_name(wanted.common_name)?;

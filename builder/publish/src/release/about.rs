@@ -25,7 +25,6 @@ pub(super) struct ReleaseDraft<'a> {
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Instructions {
     pub(super) to: String,
-    /// Commands to run in the release directory.
     pub(super) commands: Vec<String>,
 }
 
@@ -113,7 +112,7 @@ impl ReleaseDraft<'_> {
     }
 
     /// Returns instructions for turning the release into a node's disk, for each of
-    /// the recipe's machines.
+    /// the recipe's machines. They are run next to the recipe, because their output has keys.
     pub(super) fn install_instructions(&self) -> Vec<Instructions> {
         let machines = self.recipe.machines();
         let mut all = Vec::new();
@@ -142,13 +141,16 @@ impl ReleaseDraft<'_> {
         };
         // Without a signature, the shared parts are built again from the recipe's own inputs.
         let from = (self.key.map(|key| key.public().to_line()))
-            .map_or_else(String::new, |key| format!(" --from . --key {key}"));
+            .map_or_else(String::new, |key| format!(" --from RELEASE --key {key}"));
         let flash = match find_image(true) {
-            Some(image) => format!("imgbuild flash --image {} /dev/sdX", image.file.path),
-            None => format!("imgbuild flash PATH/{name}.toml {node} /dev/sdX{from}"),
+            Some(image) => format!(
+                "imgbuild flash --image RELEASE/{} /dev/sdX",
+                image.file.path
+            ),
+            None => format!("imgbuild flash {name} {node} /dev/sdX{from}"),
         };
         let mut ways = vec![Instructions::new(disk, [flash])];
-        let build = |format| format!("imgbuild build PATH/{name}.toml --format {format}{from}");
+        let build = |format| format!("imgbuild build {name} --format {format}{from}");
         let template = find_image(false).and_then(|image| image.templates.values().next());
         if let Some(template) = template {
             let to = format!("The configuration disks for clones of {}", template.path);

@@ -58,8 +58,8 @@ pub(super) fn render(about: &ReleaseDraft<'_>) -> String {
     });
     write_instructions(&mut text, &about.verify_instructions());
     text.push_str(
-        "\n## Use\n\nAn image without keys does not boot yet. These commands add a node's keys. They \
-         need the cluster's own recipe, lock and secret, here in the directory PATH.\n",
+        "\n## Use\n\nAn image without keys does not boot yet. These commands add a node's keys. Run them \
+         next to the cluster's own recipe, lock and secret. RELEASE is the path or URL of this release.\n",
     );
     write_instructions(&mut text, &about.install_instructions());
     text.push_str(

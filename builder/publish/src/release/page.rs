@@ -39,6 +39,7 @@ pub(super) fn html(
         date => date(about.epoch),
         machine => about.describe_machines(),
         arch => about.describe_archs(),
+        archs => Value::from_iter(bills.keys().map(|arch| arch.debian())),
         suite => about.recipe.image.suite.as_str(),
         what => about.describe_cluster(),
         etcd_on => about.etcd_prefix(),

@@ -7,6 +7,7 @@ mod access;
 mod accounts;
 mod binaries;
 mod finding;
+mod firewalls;
 mod halves;
 mod kernel;
 mod libraries;
@@ -22,6 +23,7 @@ mod words;
 
 pub use binaries::{Binaries, BinaryProblem};
 pub use finding::{CheckError, Finding};
+pub use firewalls::FIREWALL_LOADERS;
 pub use own::{NodeFiles, ServiceReview};
 pub use unused::PeriodicJobs;
 

@@ -235,3 +235,25 @@ fn reports_unread_files_and_missing_kernel_modules() {
     let found = mistakes(&[("etc/fstab", "a:/ /srv/a nfs nofail 0 0\n")]);
     assert_eq!(found.len(), 2, "{found:?}");
 }
+
+#[test]
+fn warns_of_a_firewall_that_no_unit_loads() {
+    const RULES: (&str, &str) = ("etc/nftables.conf", "flush ruleset");
+    let warn = |files: &[(&str, &str)]| NodeFiles::new(&Tree::new(), &[], &tree(files)).warnings();
+    let [warning] = &warn(&[RULES])[..] else {
+        panic!("not one warning");
+    };
+    assert!(warning.contains("\"nftables.service\""), "{warning}");
+    for unit in [
+        (
+            "etc/systemd/system/sysinit.target.wants/nftables.service",
+            "",
+        ),
+        (
+            "etc/systemd/system/a.service",
+            "ExecStart=nft -f /etc/nftables.conf",
+        ),
+    ] {
+        assert_eq!(warn(&[RULES, unit]), [""; 0]);
+    }
+}

@@ -74,6 +74,7 @@ impl NodeFiles<'_> {
             let hint = self
                 .unprocessed_file_hint(path)
                 .map(str::to_owned)
+                .or_else(|| self.unloaded_firewall_hint(path))
                 .or_else(|| {
                     if path.is_within(LOCAL_CERTIFICATES) || path.is_within(DEBIAN_CERTIFICATES) {
                         self.untrusted_certificate_hint(path, &text())

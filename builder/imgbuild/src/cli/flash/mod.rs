@@ -13,6 +13,7 @@ use imgbuild_engine::lock::{first_valid_time, is_in_future};
 use imgbuild_engine::output::node_history::{NodeHistory, explain_fixed_name};
 use imgbuild_engine::project::epoch;
 use imgbuild_engine::project::request::BuildRequest;
+use imgbuild_engine::project::{hazards, release_dirs};
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
 use imgbuild_media::flash::host::{PathKind, SysRoot};
@@ -220,7 +221,11 @@ impl FlashSession<'_> {
         let build = build.with_expiry(self.args.expiry.policy());
         let global = &self.args.release.restrict(global);
         let request = Rc::new(build_request(self.terminal, global, name, &build)?);
+        if self.args.all {
+            hazards::check_build(&request)?;
+        }
         if let Some(device) = &self.device {
+            release_dirs::warn(&request.project, device, &request.events);
             let largest = request
                 .nodes()
                 .into_iter()
