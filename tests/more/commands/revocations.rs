@@ -224,6 +224,44 @@ fn replaced_keys_and_passwords_do_not_return() {
 }
 
 #[test]
+fn undoing_needs_a_flag_only_if_access_returns() {
+    const FILE: &str = "[[file]]\npath = '/etc/payroll'\nsecret = 'payroll'\nrestart = []\n";
+    let site = Site::start();
+    let first = site.text();
+    let deploy = |text: &str| {
+        site.write(text);
+        site.must("deploy --yes");
+    };
+    let (wide, unused) = (first.replace("/app/*", "/*"), first.replace(FILE, ""));
+    let read = || [USERS, "etc/payroll"].map(|path| site.read(path));
+    let before = read();
+    for edited in [&wide, &unused] {
+        deploy(edited);
+        site.must("deploy --rollback --yes");
+        assert_eq!(read(), before);
+    }
+    deploy(&unused);
+    deploy(&first);
+    deploy(&first.replace("['app']", "['root']"));
+    deploy(&first);
+    assert_eq!(read(), before);
+
+    // The narrow right went while a wider one covered it, and then that one went.
+    deploy(&first.replace("/app/*", "/ap*"));
+    deploy(&unused.replace("/app/*", "/other/*"));
+    site.write(&first);
+    site.refuses("deploy --yes", 9, &["to read /app/*"]);
+
+    let other = first.replace("/app/*", "/other/*");
+    deploy(&other);
+    deploy(&other.replace(FILE, "").replace("'payroll'", "'wiki'"));
+    site.write(&other);
+    for line in ["deploy --rollback --yes", "deploy --yes"] {
+        site.refuses(line, 9, &["the [[secret]] payroll"]);
+    }
+}
+
+#[test]
 fn new_secret_keeps_passwords_and_revocations() {
     let site = Site::start();
     let stale = site.text();

@@ -14,6 +14,9 @@ use std::sync::{Mutex, PoisonError};
 
 /// Part of the name of each user, role, right and password in etcd.
 const ETCD_USER: &str = "the etcd user";
+const RIGHT: &str = "the right of ";
+const ROOT_ROLE: &str = "the role root of ";
+const SECRET: &str = "the [[secret]] ";
 const SSH_KEY: &str = "an ssh key of";
 const PASSWORD: &str = "the password of";
 
@@ -30,6 +33,45 @@ impl Credential {
     /// Whether it is in the cluster's data, rather than in a node's files.
     pub fn is_of_etcd(&self) -> bool {
         self.name.contains(ETCD_USER)
+    }
+
+    /// Whether it allows all that the right `other` does: as a wider right of the same user, or as the role root.
+    pub fn covers(&self, other: &Self) -> bool {
+        let Some((user, verb, keys)) = other.parse_right() else {
+            return false;
+        };
+        let is_wider = |(own_user, own_verb, own_keys): (&str, &str, &str)| {
+            let has_keys = match own_keys.strip_suffix('*') {
+                Some(prefix) => keys.starts_with(prefix),
+                None => keys == own_keys,
+            };
+            own_user == user && own_verb == verb && has_keys
+        };
+        self.name.strip_prefix(ROOT_ROLE) == Some(user) || self.parse_right().is_some_and(is_wider)
+    }
+
+    /// Returns the user, the verb and the keys. Only the user can have spaces.
+    fn parse_right(&self) -> Option<(&str, &str, &str)> {
+        let (rest, keys) = self.name.strip_prefix(RIGHT)?.rsplit_once(' ')?;
+        let (user, verb) = rest.rsplit_once(" to ")?;
+        Some((user, verb, keys))
+    }
+
+    pub fn is_secret(&self) -> bool {
+        self.name.starts_with(SECRET)
+    }
+
+    /// Whether it is the unchanged value of a derived `[[secret]]` that belongs to the node. A key pair that is not
+    /// the node's alone does not count, because the node may have had its public key, to let its holder in.
+    pub fn is_own_secret(&self, recipe: &Recipe, node: &NodeName, secret: &ClusterSecret) -> bool {
+        let values = SecretValues::new(secret, SecretFiles::new());
+        let recorder = CredentialRecorder::new(recipe, secret, &values);
+        let mut declared = recipe.secrets.iter();
+        let own = declared.find(|declared| name_secret(declared, Some(node)) == self.name);
+        let own = own.filter(|own| own.per_node || !own.is_key_pair());
+        let owner = own.filter(|own| own.per_node).map(|_| node);
+        own.is_some_and(|own| recorder.add_secret(own, owner).is_ok())
+            && recorder.has_found(&self.id.bring_forward(secret))
     }
 
     /// Whether it lets a person log in to a node.
@@ -59,19 +101,19 @@ pub fn find_grant(
             is_complete &= recorder.add_secret(secret, owner).is_ok();
         }
     }
-    let id = credential.id.bring_forward(secret);
-    let found = recorder.found.into_inner();
-    match found.unwrap_or_else(PoisonError::into_inner) {
-        given if given.iter().any(|given| given.id == id) => Grant::Given,
-        _ if is_complete => Grant::Withheld,
-        _ => Grant::Unknown,
+    if recorder.has_found(&credential.id.bring_forward(secret)) {
+        Grant::Given
+    } else if is_complete {
+        Grant::Withheld
+    } else {
+        Grant::Unknown
     }
 }
 
 fn name_secret(secret: &Secret, node: Option<&NodeName>) -> String {
     let owner = node.filter(|_| secret.per_node);
     let owner = owner.map(|node| format!(" of {node}")).unwrap_or_default();
-    format!("the [[secret]] {}{owner}", secret.name)
+    format!("{SECRET}{}{owner}", secret.name)
 }
 
 pub(crate) struct CredentialRecorder<'a> {
@@ -173,7 +215,7 @@ impl<'a> CredentialRecorder<'a> {
             let name = format!("{ETCD_USER} {}", user.name);
             self.add(name.clone(), b"", None);
             if user.roles.iter().any(|role| role.as_str() == ROOT) {
-                self.add(format!("the role root of {name}"), b"", None);
+                self.add(format!("{ROOT_ROLE}{name}"), b"", None);
             }
             let roles = rights
                 .roles
@@ -186,7 +228,7 @@ impl<'a> CredentialRecorder<'a> {
                     Permission::ReadWrite => &["read", "write"],
                 };
                 for verb in verbs {
-                    self.add(format!("the right of {name} to {verb} {keys}"), b"", None);
+                    self.add(format!("{RIGHT}{name} to {verb} {keys}"), b"", None);
                 }
             }
             let password = user.password.as_ref();
@@ -211,6 +253,11 @@ impl<'a> CredentialRecorder<'a> {
         let value = self.values.get(secret, node)?;
         self.add(name_secret(secret, node), value.expose(), derivation);
         Ok(())
+    }
+
+    fn has_found(&self, id: &CredentialId) -> bool {
+        let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        found.iter().any(|credential| credential.id == *id)
     }
 
     fn add(&self, name: String, value: &[u8], derivation: Option<Derivation>) {

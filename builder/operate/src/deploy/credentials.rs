@@ -19,6 +19,10 @@ pub(super) struct CredentialChange {
     pub(super) rederived: BTreeSet<(String, String)>,
     /// See [`crate::node::Generation::revoked`].
     pub(super) revoked: BTreeSet<CredentialId>,
+    /// The names of the new rights that the former generation allows anyway. Only the running one's count.
+    pub(super) covered: BTreeSet<String>,
+    /// The `[[secret]]`s among `taken_away`.
+    dropped_secrets: BTreeSet<Credential>,
 }
 
 impl CredentialChange {
@@ -35,11 +39,19 @@ impl CredentialChange {
         for credential in list_credentials(old) {
             let id = credential.id.bring_forward(secret);
             if !kept.contains(&id) {
-                change.taken_away.insert(credential.name.clone());
+                // A covered right is remembered too, for the day that the wider one goes.
                 change.revoked.insert(id);
+                if !covers(new, credential) {
+                    change.taken_away.insert(credential.name.clone());
+                }
+                if credential.is_secret() {
+                    change.dropped_secrets.insert(credential.clone());
+                }
                 change.compare_derivations(credential, new);
             }
         }
+        let covered = list_credentials(new).filter(|credential| covers(old, credential));
+        change.covered = covered.map(|credential| credential.name.clone()).collect();
         change
     }
 
@@ -85,6 +97,27 @@ impl CredentialChange {
         self.brought_back.extend(other.brought_back);
         self.rederived.extend(other.rederived);
         self.revoked.extend(other.revoked);
+        self.covered.extend(other.covered);
+        self.dropped_secrets.extend(other.dropped_secrets);
+    }
+
+    /// Forgets the loss of each `[[secret]]` that the node merely stops using, so that it may get it back.
+    pub(super) fn excuse_secrets(
+        &mut self,
+        secret: &ClusterSecret,
+        is_unused: impl Fn(&Credential) -> bool,
+    ) {
+        for unused in Vec::from_iter(self.dropped_secrets.extract_if(.., is_unused)) {
+            self.revoked.remove(&unused.id.bring_forward(secret));
+            // An earlier generation may have had a different value.
+            if self
+                .dropped_secrets
+                .iter()
+                .all(|dropped| dropped.name != unused.name)
+            {
+                self.taken_away.remove(&unused.name);
+            }
+        }
     }
 
     /// Adds the node's memory of earlier revocations, and looks for them in the `new` layer.
@@ -96,8 +129,9 @@ impl CredentialChange {
     ) {
         let ids = state.list_revoked();
         let remembered: BTreeSet<_> = ids.map(|id| id.bring_forward(secret)).collect();
-        let returning =
-            list_credentials(new).filter(|credential| remembered.contains(&credential.id));
+        let returning = list_credentials(new).filter(|credential| {
+            remembered.contains(&credential.id) && !self.covered.contains(&credential.name)
+        });
         self.brought_back
             .extend(returning.map(|credential| credential.name.clone()));
         self.revoked.extend(&remembered - &list_ids(new, secret));
@@ -109,6 +143,10 @@ fn list_credentials(layer: &LayerEntries) -> impl Iterator<Item = &Credential> {
         .credentials()
         .into_iter()
         .flat_map(|record| &record.credentials)
+}
+
+fn covers(layer: &LayerEntries, right: &Credential) -> bool {
+    list_credentials(layer).any(|credential| credential.covers(right))
 }
 
 fn list_ids(layer: &LayerEntries, secret: &ClusterSecret) -> BTreeSet<CredentialId> {

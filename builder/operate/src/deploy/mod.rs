@@ -10,6 +10,7 @@ mod boot_chain;
 mod ca_restart;
 mod changes;
 mod clocks;
+mod comparison;
 mod credentials;
 mod device_trees;
 mod doubts;

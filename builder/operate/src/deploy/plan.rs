@@ -4,55 +4,31 @@
 //! running and the next generation are correct, and no files of a partly applied generation remain.
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
-use super::changes::UntrustedCa;
-use super::credentials::CredentialChange;
-use super::node_files::LayerComparison;
+use super::comparison::find_changes;
 use super::packages::{ComparedLayer, PackageComparison};
 use super::renewal::Renewal;
 use super::source::DeploySource;
 use super::space::SpacePlan;
 use super::upload::UploadPlan;
-use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, etcd_location, machine};
+use super::{DeployEffect, NodeChanges, NodePlan, accounts, etcd_location, machine};
 use crate::addresses::ClusterAddresses;
 use crate::loaded_ca::KnownCas;
-use crate::node::{
-    BootAttempts, KernelShortage, LayerEntries, NodeError, NodeState, RemoteNode, SshKeys,
-};
+use crate::node::{KernelShortage, LayerEntries, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
 use crate::survey::Survey;
-use imgbuild_base::{AnyError, Classified, ErrorClass, Events, Failure, event::Unit};
+use imgbuild_base::{AnyError, Events, Failure, event::Unit};
+use imgbuild_cluster::config;
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
-use imgbuild_cluster::{CONFIG_TXT, config};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::resources::Resources;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long to wait for ssh on a node whose member already responds. The two start together.
 const SSH_TIMEOUT: Duration = Duration::from_secs(30);
-
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "{node} is running generation {generation} on trial from an interrupted deploy, and the recipe has \
-     changed since"
-)]
-pub(super) struct AbandonedTrial {
-    pub(super) node: String,
-    generation: u32,
-}
-
-impl Classified for AbandonedTrial {
-    fn class(&self) -> ErrorClass {
-        Failure::Cluster.hint(
-            "`imgbuild deploy NAME` rolls it back, and then deploys the recipe. To keep that generation, \
-             deploy the earlier version of the recipe",
-        )
-    }
-}
 
 /// Inspects nodes and plans their deploys. Agents hash their files at a low priority, so all nodes
 /// can be inspected at once.
@@ -108,6 +84,11 @@ impl<'a> DeployPlanner<'a> {
             plan.changes.require_reboot(RebootReason::OlderNode, None);
             plan.is_rescue = self.lacks_quorum(&plan.node, &plan.state);
         }
+        plan.changes
+            .credentials
+            .excuse_secrets(self.secret, |dropped| {
+                dropped.is_own_secret(self.recipe, &system.node, self.secret)
+            });
         if self.always_reboots
             && matches!(
                 plan.changes.effect,
@@ -396,101 +377,10 @@ fn node_plan<'a>(
     })
 }
 
-/// config.txt allows only one atomic write, and kernel selection uses it.
-fn config_txt_error(node: &str) -> AnyError {
-    let error = Failure::Recipe.error(format!(
-        "`image.config_txt` has changed for {node}, and config.txt cannot be changed on a running node"
-    ));
-    error.hint(
-        "reflash its card, keeping its data: imgbuild flash --keep-state. To deploy other changes \
-         first, revert `config_txt`",
-    )
-}
-
-fn find_changes(
-    node: &RemoteNode<'_>,
-    state: &NodeState,
-    target: &NewGeneration,
-    system: &NodeSystem,
-    secret: &ClusterSecret,
-) -> Result<NodeChanges, AnyError> {
-    let NodeSystem { own, settings, .. } = system;
-    let Some(running) = state.generations.get(&state.running) else {
-        return Ok(NodeChanges::new(DeployEffect::Restart));
-    };
-    if state.on_trial && state.applying.is_none() {
-        if target.has_same_files(running) {
-            return Ok(NodeChanges::new(DeployEffect::AwaitConfirmation));
-        }
-        // A first boot may be waiting for this very repair.
-        if state.is_on_deploy_trial() {
-            let (node, generation) = (node.name.to_owned(), state.running);
-            return Err(AbandonedTrial { node, generation }.into());
-        }
-    }
-    let mut changes = NodeChanges::new(DeployEffect::Nothing);
-    for number in generations_with_live_files(state) {
-        let Some(left) = state.generations.get(&number) else {
-            continue;
-        };
-        // Only node layers are ever applied to a running system.
-        if target.has_same_files(left) || number != state.running && !target.has_same_system(left) {
-            continue;
-        }
-        let before = node.node_layer_entries(left)?;
-        let layers = LayerComparison::new(&before, own, settings);
-        let mut more = NodeChanges::between(left, target, &system.layers, &layers)
-            .map_err(|UntrustedCa| untrusted_ca_error(node.name))?;
-        if more.files.contains(CONFIG_TXT) {
-            return Err(config_txt_error(node.name));
-        }
-        more.credentials = if target.is_renewal {
-            CredentialChange::of_keys(&before, &layers.new)
-        } else {
-            CredentialChange::between(&before, &layers.new, secret)
-        };
-        changes.merge(more);
-    }
-    if state.applying.is_some() {
-        changes.merge(NodeChanges::new(if state.is_on_deploy_trial() {
-            DeployEffect::Etcd
-        } else {
-            DeployEffect::Certificates
-        }));
-    }
-    let next = state.generations.get(&state.next_to_boot());
-    if changes.effect == DeployEffect::Nothing
-        && !next.is_some_and(|next| target.has_same_files(next))
-    {
-        changes.effect = DeployEffect::Certificates;
-        changes.what.push("the next boot entry".to_owned());
-    }
-    Ok(changes)
-}
-
 /// Whether the generation that is being applied is more than a layer of renewed certificates.
 fn is_deploying(state: &NodeState) -> bool {
     let applying = state
         .applying
         .and_then(|number| state.generations.get(&number));
     applying.is_some_and(|generation| generation.split_shared().1.len() == 1)
-}
-
-fn untrusted_ca_error(node: &str) -> AnyError {
-    let text = format!("{node} would trust only a CA that the other members do not use");
-    Failure::Cluster.error(text).hint(
-        "members must trust both CAs for a while: `imgbuild renew NAME --ca` does that for a CA derived from the \
-         cluster's secret. To replace an external CA, stop all members first",
-    )
-}
-
-/// Returns the generations that may have left files in the running system: the running one, one
-/// that was being applied, and the next one if it is confirmed. The last case covers older agents,
-/// which do not report what they were applying but select the generation afterwards.
-fn generations_with_live_files(state: &NodeState) -> BTreeSet<u32> {
-    let next = state.next_to_boot();
-    let tries = state.generations.get(&next).and_then(|next| next.tries);
-    let next = (tries == Some(BootAttempts::Unlimited)).then_some(next);
-    let all = [Some(state.running), state.applying, next];
-    all.into_iter().flatten().collect()
 }

@@ -78,7 +78,15 @@ impl<'a> DeployPlanner<'a> {
             let generation = generation.ok_or_else(|| no_previous_generation_error(node.name))?;
             Ok::<_, AnyError>(node.node_layer_entries(generation)?)
         };
-        let change = CredentialChange::between(&read(before)?, &read(state.running)?, self.secret);
+        let (old, new) = (read(before)?, read(state.running)?);
+        let mut change = CredentialChange::between(&old, &new, self.secret);
+        // The deploy has judged them by its recipe, which may be newer than this checkout's.
+        let revoked = state.generations.get(&state.running).into_iter();
+        let revoked = revoked.flat_map(|running| &running.revoked);
+        let revoked = Vec::from_iter(revoked.map(|id| id.bring_forward(self.secret)));
+        change.excuse_secrets(self.secret, |dropped| {
+            !revoked.contains(&dropped.id.bring_forward(self.secret))
+        });
         if change.taken_away.is_empty() {
             return Ok(());
         }

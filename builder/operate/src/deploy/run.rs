@@ -2,8 +2,9 @@
 
 use super::boot_chain::SignerChange;
 use super::ca_restart::RefusedPeers;
+use super::comparison::AbandonedTrial;
 use super::gateway::warn_about_first_users;
-use super::plan::{AbandonedTrial, DeployPlanner};
+use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
 use super::{
     DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location,
