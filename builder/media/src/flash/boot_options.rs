@@ -50,9 +50,43 @@ impl BootOptions {
 /// Whether the options in `texts` put /var somewhere other than after the boot partition. As in the
 /// initramfs, the last one counts.
 pub(super) fn is_var_elsewhere<'a>(texts: impl IntoIterator<Item = &'a [u8]>) -> bool {
-    let words = texts
-        .into_iter()
-        .flat_map(|text| text.split(u8::is_ascii_whitespace));
-    let places = words.filter_map(|word| word.strip_prefix(b"imgbuild.state="));
-    places.last().is_some_and(|place| place != b"same-disk")
+    let lines = texts.into_iter().flat_map(list_lines);
+    let text = Vec::from_iter(lines).join(" ");
+    let words = text.split_ascii_whitespace();
+    let places = words.filter_map(|word| word.strip_prefix("imgbuild.state="));
+    places.last().is_some_and(|place| place != "same-disk")
+}
+
+/// Like `read_option_file` in overlays/initramfs/init.
+fn list_lines(text: &[u8]) -> Vec<String> {
+    let text = String::from_utf8_lossy(text).replace('\0', "");
+    let text = text.trim_start_matches(|letter: char| !letter.is_ascii());
+    let tidy = |line: &str| {
+        let (options, _comment) = line.split_once('#').unwrap_or((line, ""));
+        Vec::from_iter(options.split('=').map(str::trim)).join("=")
+    };
+    text.split(['\r', '\n']).map(tidy).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_file_as_editors_save_it() {
+        let option = "imgbuild.state=other-disk\r\n";
+        let utf16 = "\u{feff}".encode_utf16().chain(option.encode_utf16());
+        for (text, expected) in [
+            (format!("\u{feff}{option}").into_bytes(), true),
+            (utf16.flat_map(u16::to_le_bytes).collect(), true),
+            (b"imgbuild.state = memory # to try".to_vec(), true),
+            (format!("# {option}imgbuild.wait=9").into_bytes(), false),
+            (
+                format!("{option}imgbuild.state =same-disk").into_bytes(),
+                false,
+            ),
+        ] {
+            assert_eq!(is_var_elsewhere([&text[..]]), expected, "{text:?}");
+        }
+    }
 }

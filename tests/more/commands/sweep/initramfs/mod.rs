@@ -45,6 +45,32 @@ fn whole_boot() {
 }
 
 #[test]
+fn option_file_is_read_as_editors_save_it() {
+    let machine = Machine::new();
+    let show = only("read_option_file; echo \"<$WANT_STATE $WAIT $WANT_SHELL>\"");
+    let read = |printf: &str| {
+        machine.node.edit_boot(&format!("{printf} >imgbuild.txt"));
+        machine.run(&show).unwrap()
+    };
+    for printf in [
+        r"printf 'imgbuild.state=memory\r\nimgbuild.wait=9 imgbuild.shell'",
+        r"printf '\357\273\277imgbuild.state = memory\n\timgbuild.wait\t=9\nimgbuild.shell # why\n'",
+        r"{ printf '\377\376'; printf 'imgbuild.state=memory\rimgbuild.wait=9\rimgbuild.shell' | sed 's/./&\x00/g'; }",
+    ] {
+        assert_eq!(read(printf), "<memory 9 yes>\n", "{printf}");
+    }
+    let commented = read(r"printf '# imgbuild.state=memory\n#imgbuild.shell\nimgbuild.wait=9'");
+    assert_eq!(commented, "<same-disk 9 >\n");
+    let mistyped = read(r"printf 'imgbuild.stat=memory\n*\nimgbuild.wait=9'");
+    let ignored = [
+        "ignoring 'imgbuild.stat=memory'",
+        "ignoring '*'",
+        "<same-disk 9 >",
+    ];
+    assert_says(&mistyped, &ignored);
+}
+
+#[test]
 fn unexpected_error_is_reported_until_the_next_good_boot() {
     let machine = deployed();
     machine.options("imgbuild.generation=1 imgbuild.tried");
