@@ -35,11 +35,14 @@ pub fn find_unread_vars(
         ranges.map(move |range| Some(command[range].as_bytes().to_vec()))
     });
     for template in recipe.templates().into_iter().map(read).chain(expressions) {
-        let names = template.and_then(|text| list_read_vars(&String::from_utf8_lossy(&text)));
-        let Some(names) = names else {
+        let text = template.map(|text| String::from_utf8_lossy(&text).into_owned());
+        let Some((text, names)) = text.as_ref().zip(text.as_deref().and_then(list_read_vars))
+        else {
             return Vec::new();
         };
         used.extend(names);
+        let bare = defined.iter().filter(|name| has_bare_name(text, name));
+        used.extend(bare.map(ToString::to_string));
     }
     let unread = defined.into_iter().filter(|name| !used.contains(*name));
     unread
@@ -52,7 +55,6 @@ pub fn find_unread_vars(
 
 /// Returns each `NAME` of a `vars.NAME` in the template, or `None` if it may read any.
 fn list_read_vars(template: &str) -> Option<Vec<String>> {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let mut names = Vec::new();
     for (at, word) in template.match_indices("vars") {
         let (before, after) = (&template[..at], &template[at + word.len()..]);
@@ -71,6 +73,19 @@ fn list_read_vars(template: &str) -> Option<Vec<String>> {
     Some(names)
 }
 
+/// Whether a tag has the name without `vars.`, as in Ansible. The template's own error explains that.
+fn has_bare_name(template: &str, name: &str) -> bool {
+    template.match_indices(name).any(|(at, _)| {
+        let (before, after) = (&template[..at], &template[at + name.len()..]);
+        let is_whole = !before.ends_with(is_word) && !after.starts_with(is_word);
+        is_whole && !before.ends_with('.') && is_in_tag(before)
+    })
+}
+
+fn is_word(letter: char) -> bool {
+    letter.is_alphanumeric() || letter == '_'
+}
+
 /// Whether the text that follows `before` is Jinja's, and not a comment or part of the output.
 fn is_in_tag(before: &str) -> bool {
     let find_last = |mark: &str| before.rfind(mark);
@@ -80,6 +95,12 @@ fn is_in_tag(before: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_names_without_their_table() {
+        assert!(has_bare_name("Port {{ port | int }}", "port"));
+        assert!(!has_bare_name("port {{ node.port }} {{ ports }}", "port"));
+    }
 
     #[test]
     fn lists_named_variables_unless_all_may_be_read() {

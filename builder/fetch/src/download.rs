@@ -173,12 +173,9 @@ impl DownloadContext {
                         let from = place.clone();
                         task.done();
                         for (place, _, fault) in &history.0 {
-                            // It is normal for the same server to have the file only under a
-                            // different name.
-                            let usual = |fault: &MirrorFault| {
-                                fault.is_missing() && place.server() == from.server()
-                            };
-                            if let Some(fault) = fault.as_ref().filter(|fault| !usual(fault)) {
+                            // The same server may have needed a second attempt, or a different name.
+                            let is_other = place.server() != from.server();
+                            if let Some(fault) = fault.as_ref().filter(|_| is_other) {
                                 self.told.report_skipped_location(what, place, fault);
                             }
                         }

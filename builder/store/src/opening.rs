@@ -106,7 +106,8 @@ fn check_version(layout: &StoreLayout) -> Result<(), StoreError> {
 
 /// Checks that a directory without `VERSION` has no unrelated files and can become a store.
 fn refuse_other_directories(layout: &StoreLayout) -> Result<(), StoreError> {
-    let ours = ["VERSION", "VERSION.new", "tmp.lock"];
+    // A new ext4 volume has lost+found.
+    let ours = ["VERSION", "VERSION.new", "tmp.lock", "lost+found"];
     let mut names = list_directory(layout.root())?
         .into_iter()
         .map(|(name, _)| name);

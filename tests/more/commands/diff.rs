@@ -218,6 +218,8 @@ fn no_secret_appears_in_any_form() {
     let mut secret = imgbuild();
     secret.current_dir(&checkout.0);
     let derived = must(secret.args(["secret", "show", RECIPE, "derived"]));
+    let shell = must(&mut checkout.imgbuild("show --node node1 --file /bin/sh"));
+    assert_eq!(shell, "-> dash\n");
     let mut lines = vec![
         "diff".to_owned(),
         "diff --all".to_owned(),

@@ -2,11 +2,11 @@
 //! `tests/long/platforms/templates.rs` boots the clones.
 
 use crate::support::fixtures::inputs::{
-    assert_says, files_below, isolate, own_recipe, remove_free_space, replace_in, sha256,
-    shell_with_mount_access, small_copy, sums,
+    assert_says, files_below, isolate, keep_few_modules, own_recipe, remove_free_space, replace_in,
+    sha256, shell_with_mount_access, small_copy, sums,
 };
 use crate::support::servers::http::Server;
-use crate::support::{imgbuild, must, must_fail, run, scratch, shared_scratch, tool};
+use crate::support::{imgbuild, must, must_fail, run, scratch, shared_scratch, shared_store, tool};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -338,6 +338,39 @@ fn templates_are_the_image_without_keys_and_can_be_rebuilt() {
     let size = |path: &Path| fs_err::metadata(path).unwrap().len();
     let template = size(&file("qcow2"));
     assert!(template + 30 * size(&built("master.config.iso")) <= 30 * template / 20);
+}
+
+#[test]
+fn configuration_disk_must_fit_its_template() {
+    let dir = scratch();
+    let recipe = small_copy(dir.path(), "vm-1node");
+    keep_few_modules(&recipe);
+    let mut text = fs_err::read_to_string(&recipe).unwrap();
+    text = text.replace("[image]\n", "[image]\nzstd_level = 1\n");
+    for name in ["a", "b"] {
+        let fill = format!("head -c 60M /dev/urandom >{name}");
+        must(Command::new("sh").current_dir(&dir).args(["-c", &fill]));
+        text += &format!("[[file]]\npath = '/opt/{name}'\nsource = '{name}'\n");
+    }
+    fs_err::write(&recipe, text).unwrap();
+    let mut build = imgbuild();
+    build.current_dir(&dir).arg("build").arg(&recipe);
+    let error = must_fail(build.args(["--format", "config-disk"]), 7);
+    assert_says(&error, &["do not fit", "image.boot_reserve"]);
+}
+
+#[test]
+fn release_refuses_a_mount_point_at_once() {
+    let (site, dir) = (machines(), scratch());
+    let script = format!(
+        "mount -t tmpfs none {0} && {1} release {2} --out {0}",
+        dir.path().display(),
+        env!("CARGO_BIN_EXE_imgbuild"),
+        site.recipe.display(),
+    );
+    let mut shell = shell_with_mount_access(&script);
+    let error = must_fail(shell.env("IMGBUILD_STORE", shared_store()), 7);
+    assert_says(&error, &["is a mount point"]);
 }
 
 #[test]

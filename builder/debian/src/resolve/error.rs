@@ -7,15 +7,11 @@ use imgbuild_base::VersionPattern;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ResolveError {
-    #[error(
-        "no package named {wanted:?}, or providing it, in {suites}: {}",
-        suggest_names(similar)
-    )]
+    #[error("{}", describe_unknown(suites, packages))]
     Unknown {
-        wanted: String,
         suites: String,
-        /// Similar package names to suggest.
-        similar: Vec<String>,
+        /// Each one with similar names to suggest.
+        packages: Vec<(String, Vec<String>)>,
     },
     #[error(
         "no version of {package} matches {wanted}: {}",
@@ -44,6 +40,14 @@ pub enum ResolveError {
         package: String,
         why: String,
     },
+}
+
+fn describe_unknown(suites: &str, packages: &[(String, Vec<String>)]) -> String {
+    let describe = |(wanted, similar): &(String, Vec<String>)| {
+        let advice = suggest_names(similar);
+        format!("no package named {wanted:?}, or providing it, in {suites}: {advice}")
+    };
+    Vec::from_iter(packages.iter().map(describe)).join("\n")
 }
 
 fn describe_versions(versions: &[String]) -> String {

@@ -43,22 +43,27 @@ pub fn resolve(
     options: &ResolveOptions,
 ) -> Result<Resolution, ResolveError> {
     let universe = Universe::new(indexes, options)?;
-    let mut requirements = Vec::new();
+    let (mut requirements, mut unknown) = (Vec::new(), Vec::new());
     for wish in wanted {
         for relation in wish.alternatives() {
             if options.exclude.contains(&relation.name) {
                 return Err(ResolveError::Excluded(relation.name.clone()));
             }
         }
-        if !universe.has_any_alternative(wish) {
-            let suites: BTreeSet<&str> = indexes.iter().map(|i| i.suite.as_str()).collect();
-            return Err(ResolveError::Unknown {
-                wanted: wish.to_string(),
-                suites: suites.into_iter().collect::<Vec<_>>().join(", "),
-                similar: similar::find_similar_names(indexes, &wish.to_string()),
-            });
+        if universe.has_any_alternative(wish) {
+            requirements.push(universe.to_requirement(wish));
+        } else {
+            let name = wish.to_string();
+            let similar = similar::find_similar_names(indexes, &name);
+            unknown.push((name, similar));
         }
-        requirements.push(universe.to_requirement(wish));
+    }
+    if !unknown.is_empty() {
+        let suites = BTreeSet::from_iter(indexes.iter().map(|index| index.suite.as_str()));
+        return Err(ResolveError::Unknown {
+            suites: Vec::from_iter(suites).join(", "),
+            packages: unknown,
+        });
     }
     let mut solver = Solver::new(universe);
     let all: Vec<_> = requirements.iter().flatten().copied().collect();

@@ -333,6 +333,9 @@ fn explains_conflicts_in_one_sentence() {
         why(&["htpo"]),
         "no package named \"htpo\", or providing it, in trixie: did you mean htop?"
     );
+    let both = why(&["htpo", "htop", "raspi-config"]);
+    let names = both.lines().map(|line| line.split('"').nth(1).unwrap());
+    assert_eq!(Vec::from_iter(names), ["htpo", "raspi-config"]);
 }
 
 #[test]

@@ -168,6 +168,20 @@ fn lay_out_volume(
     Ok((size, layout))
 }
 
+/// Whether the boot partition of a disk without a node layer has space for `own`.
+pub(super) fn fits_template(
+    options: &LayoutOptions,
+    shared: &SharedContent,
+    own: &LayerFile,
+) -> Result<bool, AnyError> {
+    let compare = || {
+        let (size, _) = lay_out_volume(options, shared, None)?;
+        let (files, _) = boot_partition_files(options, shared, Some(own))?;
+        Ok(fat::min_size(&files, ByteSize::bytes(0))? <= size)
+    };
+    compare().map_err(|error: LayoutError| Failure::Other.error(error))
+}
+
 /// Returns the size of a boot partition that needs at least `least`.
 fn add_headroom(options: &LayoutOptions, least: ByteSize) -> ByteSize {
     let wanted = ByteSize::bytes(least.get() + options.headroom.get());

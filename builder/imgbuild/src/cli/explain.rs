@@ -159,11 +159,12 @@ pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Re
     }
     let plan = request.plan()?;
     let step = plan.graph.find(name).ok_or_else(|| {
-        let near = plan
-            .graph
-            .views()
-            .map(|step| step.name.to_string())
-            .find(|known| known.contains(name));
+        let packages = request
+            .lock
+            .packages()
+            .map(|package| package.name.to_string());
+        let steps = plan.graph.views().map(|step| step.name.to_string());
+        let near = packages.chain(steps).find(|known| known.contains(name));
         let near = near.map_or_else(String::new, |near| format!("did you mean {near}? "));
         let recipe = request.project.name();
         let error = Failure::Usage.error(format!(

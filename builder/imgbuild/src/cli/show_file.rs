@@ -21,6 +21,8 @@ use std::collections::BTreeSet;
 
 const UNITS: &str = "/etc/systemd/system";
 const UNIT_DIRECTORIES: [&str; 2] = [UNITS, "/usr/lib/systemd/system"];
+/// On Debian, these are links into /usr.
+const MERGED_DIRECTORIES: [&str; 4] = ["/bin/", "/lib/", "/lib64/", "/sbin/"];
 
 pub(super) fn show(
     terminal: &Terminal,
@@ -85,7 +87,12 @@ fn show_built(
     let request = PreviewRequest::new(project, &skipped, &resources, terminal.events())?;
     let preview = request.realise()?;
     let as_unit = UNIT_DIRECTORIES.map(|dir| format!("{dir}/{path}"));
-    let paths = [path].into_iter().chain(as_unit.iter().map(String::as_str));
+    let below_usr = MERGED_DIRECTORIES
+        .iter()
+        .filter(|dir| path.starts_with(*dir))
+        .map(|_| format!("/usr{path}"));
+    let others = Vec::from_iter(below_usr.chain(as_unit));
+    let paths = [path].into_iter().chain(others.iter().map(String::as_str));
     let paths: Vec<TreePath> = paths.filter_map(|path| TreePath::new(path).ok()).collect();
     let (mut found, mut known) = (Vec::new(), BTreeSet::new());
     for node in nodes {

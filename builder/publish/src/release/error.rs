@@ -17,6 +17,8 @@ pub enum ReleaseError {
     Foreign(PathBuf),
     #[error("replacing the release would delete {}, which is not part of it", .0.display())]
     Unlisted(PathBuf),
+    #[error("{} is a mount point, so a release cannot replace it", .0.display())]
+    MountPoint(PathBuf),
     #[error("preparing the release {}", path.display())]
     Open {
         /// Destination of the release.
@@ -84,6 +86,7 @@ impl Classified for ReleaseError {
                 Failure::Storage.hint("rename it, or choose another directory with --out DIR")
             }
             Self::Unlisted(_) => Failure::Storage.hint("move that file out of the release, or choose another directory with --out DIR"),
+            Self::MountPoint(_) => Failure::Storage.hint("pass a directory below it with --out DIR"),
             Self::Open { .. } => {
                 Failure::Storage.hint("pass a writable directory with --out DIR")
             }

@@ -6,6 +6,7 @@ use imgbuild_attest::{FileRecord, ReleasePath, Sums};
 use imgbuild_base::{Digest, Events, input};
 use imgbuild_engine::output::partial::PartialPath;
 use imgbuild_engine::output::{build_lock, sync_directory_of};
+use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags};
 use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -193,6 +194,11 @@ fn check_replaceable(target: &Path) -> Result<(), ReleaseError> {
     let foreign = || ReleaseError::Foreign(target.to_owned());
     if !found.is_dir() {
         return Err(foreign());
+    }
+    // Older kernels cannot tell, and then the rename fails.
+    let status = rustix::fs::statx(CWD, target, AtFlags::empty(), StatxFlags::empty());
+    if status.is_ok_and(|status| status.stx_attributes.contains(StatxAttributes::MOUNT_ROOT)) {
+        return Err(ReleaseError::MountPoint(target.to_owned()));
     }
     if fs_err::read_dir(target)?.next().is_none() {
         return Ok(());

@@ -69,14 +69,6 @@ pub enum Warning {
          forward the traffic"
     )]
     UnknownPeerAddress { node: NodeName, url: String },
-    #[error(
-        "{node}: unknown sysctl setting {name}, which the node would ignore: did you mean {near}?"
-    )]
-    UnknownSysctl {
-        node: NodeName,
-        name: String,
-        near: String,
-    },
     /// etcd listens on an address that the node can get only from DHCP.
     #[error(
         "{node}: etcd starts only after a DHCP server has assigned the node {address}, on which it \

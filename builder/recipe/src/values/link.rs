@@ -212,10 +212,11 @@ impl FromStr for InterfaceAddress {
         let bad = || value_error(text, "an address with a prefix length, such as 10.1.0.5/24");
         let net: IpNet = text.parse().map_err(|_| bad())?;
         let address = net.addr();
-        let whole = net.prefix_len() == net.max_prefix_len();
+        // Both addresses of a point-to-point link are hosts (RFC 3021 and RFC 6164).
+        let has_only_hosts = net.prefix_len() + 1 >= net.max_prefix_len();
         let edge = address == net.network() || address.is_ipv4() && address == net.broadcast();
         let special = address.is_loopback() || address.is_multicast() || address.is_unspecified();
-        if special || edge && !whole || is_mapped(address) {
+        if special || edge && !has_only_hosts || is_mapped(address) {
             Err(bad())
         } else {
             Ok(Self(net))
@@ -243,6 +244,14 @@ mod tests {
             "01:00:5e:00:00:01",
             "00:00:00:00:00:00",
         ]));
+    }
+
+    #[test]
+    fn only_point_to_point_links_have_hosts_at_their_edges() {
+        for text in ["10.78.0.0/31", "10.78.0.1/31", "fd00::/127"] {
+            assert!(text.parse::<InterfaceAddress>().is_ok(), "{text}");
+        }
+        assert!(bad::<InterfaceAddress>(&["10.78.0.0/30", "10.78.0.3/30"]));
     }
 
     #[test]

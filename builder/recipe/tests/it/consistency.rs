@@ -251,8 +251,8 @@ fn warns_about_possibly_intentional_settings() {
     assert_eq!(kinds("", own), ["loopback-client-url"]);
     let nobodys = "etcd.advertise_peer = [\"https://10.0.0.99:2380\"]";
     assert_eq!(kinds("", nobodys), ["unknown-peer-address"]);
-    let parameter = "[kernel.sysctl]\n\"vm.swapiness\" = 1";
-    assert_eq!(kinds(parameter, ""), ["unknown-sysctl"]);
+    let parameter = "[kernel.sysctl]\nnet.ipv6.conf.all.accept_source_route = 0";
+    assert_eq!(kinds(parameter, ""), [""; 0]);
     let balancer = "[etcd]\nadvertise_client = [\"https://lb.example.org:2379\"]\n";
     assert_eq!(
         kinds(balancer, ""),

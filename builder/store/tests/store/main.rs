@@ -199,6 +199,13 @@ fn failed_step_records_nothing_and_can_be_retried() {
 }
 
 #[test]
+fn new_volume_becomes_a_store() {
+    let directory = tempfile::tempdir().unwrap();
+    fs_err::create_dir(directory.path().join("lost+found")).unwrap();
+    Store::open(directory.path(), &Events::none()).unwrap();
+}
+
+#[test]
 fn rejects_foreign_directories_and_other_versions() {
     let directory = tempfile::tempdir().unwrap();
     fs_err::write(directory.path().join("letter.txt"), "dear").unwrap();

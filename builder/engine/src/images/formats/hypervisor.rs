@@ -2,6 +2,7 @@
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
+use crate::images::layout;
 use crate::images::node_disk::{NodeDisk, disks_for_format, read_disks};
 use crate::images::virtual_disk::{VirtualDisk, WriterError};
 use crate::output::OutDir;
@@ -61,6 +62,11 @@ pub(super) fn write_config_disks(
             config_disk::identify_system(names, command_line),
             one.layer()?,
         );
+        if !layout::fits_template(one.shared.options(), one.shared.content()?, layer)? {
+            let error = "the node's files do not fit on the boot partition of the template: \
+                         raise `image.boot_reserve`, or make its large files public";
+            return Err(error.into());
+        }
         Ok(config_disk::lay_out(system, &layer.name, &layer.body)?.write_sparse(file)?)
     };
     write_each::<WriterError>(request, ImageFormat::ConfigDisk, VERSION, disks, out, write)

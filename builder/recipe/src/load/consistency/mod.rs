@@ -31,7 +31,6 @@ mod routes;
 mod servers;
 mod snapshots;
 mod subnets;
-mod sysctl;
 mod time;
 mod tokens;
 pub(super) mod unrendered;
@@ -80,7 +79,6 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         peers::check(&one, &mut warnings);
         kernel::check(&one);
         machines::check_kernel(&one);
-        sysctl::check(&one, &mut warnings);
         names::check(&one, &mut warnings);
         packages::check(&one, &mut warnings);
         node_scripts::check(&one);
