@@ -181,12 +181,13 @@ fn warns_about_users_on_an_etcd_with_role_bypasses() {
     let home = Small::new();
     append_to_recipe(&home, "[[etcd.user]]\nname = 'app'\nroles = ['root']\n");
     let check = || must_fail(&mut home.imgbuild(&["check"]), 0);
-    assert!(!check().contains("bypasses"));
+    let advice = ["etcd 3.6.14", "set `version = \"3.6\"`", "--update etcd"];
+    assert_says(&check(), &advice);
     for name in ["home.toml", "home.lock"] {
         let text = fs_err::read_to_string(home.join(name)).unwrap();
-        fs_err::write(home.join(name), text.replace("3.6.14", "3.6.13")).unwrap();
+        fs_err::write(home.join(name), text.replace("3.6.14", "3.6.18")).unwrap();
     }
-    assert_says(&check(), &["etcd 3.6.13", "set `version = \"3.6.14\"`"]);
+    assert!(!check().contains("bypasses"));
 }
 
 #[test]

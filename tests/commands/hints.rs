@@ -5,7 +5,7 @@ use crate::support::fixtures::inputs::{
     assert_says, cloned_store, link, reference, scratch_beside_store, small_copy, sums,
 };
 use crate::support::{imgbuild, must, must_fail, run, scratch};
-use imgbuild_base::{AnyError, EtcdVersion};
+use imgbuild_base::AnyError;
 use imgbuild_engine::project::Project;
 use std::os::unix::fs::{chown, symlink};
 use std::os::unix::process::CommandExt as _;
@@ -225,7 +225,7 @@ fn hints_for_new_users_can_be_pasted() {
 #[test]
 fn upgrade_of_debians_etcd_asks_for_a_different_source() {
     let project = Project::find("debian-3node").unwrap();
-    let error = project.with_etcd(EtcdVersion::new(3, 6, 16)).unwrap_err();
+    let error = project.with_etcd("3.6".parse().unwrap()).unwrap_err();
     let hint = AnyError::from(error).class().hint.unwrap();
     assert_says(&hint, &["change `source` first"]);
 }

@@ -144,7 +144,7 @@ fn create_updated_copy(recipe: &str) -> Site {
     if recipe == "postgres-3node" {
         replace_in(
             &site.locate_file("db.toml"),
-            "\"build\"\nversion = \"3.6.16\"",
+            "\"build\"\nversion = \"3.6\"",
             "\"debian\"",
         );
     }

@@ -67,6 +67,54 @@ impl From<EtcdVersion> for String {
     }
 }
 
+/// A recipe's `etcd.version`: one release, or any release of a series such as `3.6`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EtcdRequirement {
+    Exact(EtcdVersion),
+    Series { major: u16, minor: u16 },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not an etcd version: expected a series such as 3.6, or a release such as 3.6.18")]
+pub struct EtcdRequirementError(pub String);
+
+impl EtcdRequirement {
+    pub const fn series_of(EtcdVersion { major, minor, .. }: EtcdVersion) -> Self {
+        Self::Series { major, minor }
+    }
+
+    pub fn matches(self, version: EtcdVersion) -> bool {
+        self == Self::Exact(version) || self == Self::series_of(version)
+    }
+
+    /// Returns the oldest version that matches.
+    pub const fn lowest(self) -> EtcdVersion {
+        match self {
+            Self::Exact(version) => version,
+            Self::Series { major, minor } => EtcdVersion::new(major, minor, 0),
+        }
+    }
+}
+
+impl fmt::Display for EtcdRequirement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exact(version) => version.fmt(f),
+            Self::Series { major, minor } => write!(f, "{major}.{minor}"),
+        }
+    }
+}
+
+impl FromStr for EtcdRequirement {
+    type Err = EtcdRequirementError;
+
+    fn from_str(text: &str) -> Result<Self, EtcdRequirementError> {
+        let series = |_| format!("{text}.0").parse().map(Self::series_of);
+        let parsed = text.parse().map(Self::Exact).or_else(series);
+        parsed.map_err(|_| EtcdRequirementError(text.to_owned()))
+    }
+}
+
 /// The version fields of the JSON note that records the origin of a layer's etcd. The `etcd` crate
 /// writes the full note.
 #[derive(Debug, Deserialize)]
@@ -110,6 +158,18 @@ mod tests {
         assert_eq!(version("3.6.16"), EtcdVersion::new(3, 6, 16));
         assert_eq!(version("3.6.0").tag(), "v3.6.0");
         assert!(version("3.6.9") < version("3.6.16"));
+    }
+
+    #[test]
+    fn series_matches_only_its_own_releases() {
+        let matches = |text: &str, patch| {
+            let requirement: EtcdRequirement = text.parse().unwrap();
+            assert_eq!(requirement.to_string(), text);
+            requirement.matches(EtcdVersion::new(3, 6, patch))
+        };
+        assert!(matches("3.6", 18) && matches("3.6.0", 0));
+        assert!(!matches("3.5", 18) && !matches("3.6.0", 18));
+        assert!("3".parse::<EtcdRequirement>().is_err());
     }
 
     #[test]

@@ -61,7 +61,7 @@ pub use digest::{
     Digest, DigestError, Hasher, SavedHasher, SparseHasher, disable_sha_instructions,
 };
 pub use epoch::{Epoch, EpochError};
-pub use etcd::{EtcdNote, EtcdVersion, EtcdVersionError};
+pub use etcd::{EtcdNote, EtcdRequirement, EtcdRequirementError, EtcdVersion, EtcdVersionError};
 pub use event::{Event, Events};
 pub use failure::{AnyError, Classified, ErrorClass, Failure, is_full, with_causes};
 pub use hashed::Hashed;

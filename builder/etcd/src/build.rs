@@ -39,6 +39,9 @@ pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
     modules
 }
 
+/// The module whose tags are etcd's releases.
+pub const SERVER_MODULE: &str = "go.etcd.io/etcd/server/v3";
+
 /// Builds the request that locks these [`modules`].
 pub fn resolve_request(modules: &[(String, String)]) -> ResolveRequest<'_> {
     ResolveRequest {

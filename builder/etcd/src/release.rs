@@ -140,6 +140,36 @@ pub fn resolve(
     })
 }
 
+/// Returns the releases that follow `known` in its series. Mirrors have no index, so this tries one number after another.
+///
+/// # Errors
+/// Fails if there are none, and not even `known` can be found.
+pub fn list_newer(
+    known: EtcdVersion,
+    locations: &ReleaseMirrors,
+    fetch: Fetch<'_>,
+    scratch: &Path,
+) -> Result<Vec<EtcdVersion>, EtcdReleaseError> {
+    /// Upstream has skipped numbers, and a mirror may lack some.
+    const MAX_GAP: u16 = 3;
+    let mut found = Vec::new();
+    let mut newest = known.patch;
+    for patch in (known.patch..u16::MAX).skip(1) {
+        if patch - newest > MAX_GAP {
+            break;
+        }
+        let version = EtcdVersion { patch, ..known };
+        if resolve(version, &[], locations, fetch, scratch).is_ok() {
+            found.push(version);
+            newest = patch;
+        }
+    }
+    if found.is_empty() {
+        resolve(known, &[], locations, fetch, scratch)?;
+    }
+    Ok(found)
+}
+
 /// Parses sha256sum output: 64 hex digits, two spaces (or a space and `*`), and a name.
 fn parse_checksums(
     version: EtcdVersion,

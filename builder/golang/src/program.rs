@@ -97,6 +97,21 @@ impl Resolver<'_> {
         Ok(self.look_up_module(path, query)?.version)
     }
 
+    /// Returns the tags of a module's releases.
+    pub fn list_versions(&self, path: &str) -> Result<Vec<String>, AnyError> {
+        let home = self.download_dir("all")?;
+        let mut list = self.go.command(&home, &home, "");
+        let listed =
+            crate::host::run_download(list.args(["list", "-m", "-versions", path]), &home, "list")?;
+        let listed = String::from_utf8_lossy(&listed);
+        // The path comes first.
+        Ok(listed
+            .split_whitespace()
+            .skip(1)
+            .map(str::to_owned)
+            .collect())
+    }
+
     fn look_up_module(&self, path: &str, query: &str) -> Result<FoundModule, AnyError> {
         let (home, what) = (self.download_dir("all")?, format!("looking up {path}"));
         with_download_progress(self.events, what, None, &home, || {

@@ -12,18 +12,19 @@ use crate::rollout::{ClientOrder, RolloutOptions};
 use crate::stage::{OperationStage, StageCallback};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Events};
+use imgbuild_engine::lock::EtcdLock;
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::RequestSource;
-use imgbuild_recipe::values::EtcdVersion;
+use imgbuild_recipe::values::{EtcdRequirement, EtcdVersion};
 use std::cell::Cell;
 use std::path::PathBuf;
 
 #[derive(Clone, Debug)]
 pub struct UpgradeOptions {
-    pub version: EtcdVersion,
+    pub version: EtcdRequirement,
     /// Whether the version may be one minor version older than the running one.
     pub may_downgrade: bool,
     pub rollout: RolloutOptions,
@@ -40,10 +41,10 @@ pub fn run(
     options: UpgradeOptions,
     report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
-    let version = options.version;
+    let wanted = options.version;
     let request = source.request()?;
     check_members(&request.project.recipe)?;
-    let project = request.project.with_etcd(version)?;
+    let project = request.project.with_etcd(wanted)?;
     let access = ClusterAccess::find(&request)?.with_listed_members(&request);
     let (client, addresses) = (&access.client, &access.addresses.members);
     let survey = Survey::take(client, addresses);
@@ -57,13 +58,14 @@ pub fn run(
     };
     if !options.dry_run {
         require_deployed(&request, &access)?;
-        let name = format!("before-etcd-{version}");
+        let name = format!("before-etcd-{wanted}");
         let diagnosis = diagnose(client, addresses, Checks::Data);
         backup::save(&request, client, &diagnosis, &name, report)?;
     }
     let lock_options = LockOptions {
         promotion: None,
         update: UpdatePolicy::Freeze,
+        updates_etcd: matches!(wanted, EtcdRequirement::Series { .. }),
         renew: false,
         skip: Vec::new(),
         keyring: options.keyring,
@@ -74,7 +76,12 @@ pub fn run(
         report(OperationStage::Locked(&new.report));
         return Ok(());
     }
-    let (path, text) = (project.path()?.to_owned(), project.file_text().to_owned());
+    let pinned = new.lock.pinned_etcds().map(EtcdLock::version).max();
+    let version = pinned.unwrap_or(wanted.lowest());
+    let (path, text) = (
+        project.path()?.to_owned(),
+        edit_recipe(&request.project, version)?,
+    );
     let upgraded = source.request_for(project.with_lock(&new.lock)?)?;
     if is_downgrade {
         downgrade::prepare(client, addresses, version, source.events)?;
@@ -102,13 +109,30 @@ pub fn run(
     if done.is_err() && is_written.get() {
         source.events.warn(format!(
             "{} and its lock now have etcd {version}, but not all nodes run it yet. To resume, run the \
-             same command again. To roll back, run `imgbuild deploy {name} --rollback`, and set the old \
-             version in the recipe",
+             same command again. To roll back, run `imgbuild deploy {name} --rollback`, and revert both \
+             files",
             path.display(),
             name = source.recipe,
         ));
     }
     done
+}
+
+/// Returns the recipe's text for a new version. It stays exact if it was, and otherwise names the series.
+fn edit_recipe(before: &Project, version: EtcdVersion) -> Result<String, AnyError> {
+    let (recipe, sources) = (&before.recipe, before.recipe.etcd_sources());
+    let written = if sources
+        .into_iter()
+        .any(|source| recipe.follows_series_of(source))
+    {
+        EtcdRequirement::series_of(version)
+    } else {
+        EtcdRequirement::Exact(version)
+    };
+    Ok(imgbuild_recipe::with_etcd_version(
+        before.file_text(),
+        written,
+    )?)
 }
 
 /// Warns if the version came from a base recipe, which is left unchanged for other clusters.

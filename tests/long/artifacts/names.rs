@@ -32,7 +32,7 @@ fn build_follows_the_name_template() {
     let out = dir.path().join("images/vm-1node");
     let formats = ["--format", "img,vmdk"];
     must(build(&recipe, &out, &formats).args(["--name-template", TEMPLATE]));
-    let stem = "vm-1node-etcd-0-3.6.16";
+    let stem = "vm-1node-etcd-0-3.6.18";
     let files = [".img", ".img.bmap", ".vmdk"].map(|end| format!("{stem}{end}"));
     assert_eq!(names(&out), files);
 
@@ -135,7 +135,7 @@ fn release_uses_the_templated_names_and_is_reproducible() {
         .arg("--out")
         .arg(&release);
     must(publish.args(["--name-template", TEMPLATE, "--with-secrets"]));
-    for name in ["all-3.6.16.img.zst", "etcd-0-3.6.16.SECRET.img.zst"] {
+    for name in ["all-3.6.18.img.zst", "etcd-0-3.6.18.SECRET.img.zst"] {
         assert!(release.join(format!("vm-1node-{name}")).exists(), "{name}");
     }
     let verified = must(imgbuild().arg("verify").arg(&release).arg("--rebuild"));

@@ -8,13 +8,13 @@ use crate::support::vm::boot_slots;
 use crate::support::{must, repository, shared_store};
 
 const CURRENT: [Module; 7] = [
-    module("api/v3", "api", "v3.6.16"),
-    module("client/pkg/v3", "client/pkg", "v3.6.16"),
-    module("client/v3", "client/v3", "v3.6.16"),
-    module("pkg/v3", "pkg", "v3.6.16"),
-    module("server/v3", "server", "v3.6.16"),
-    module("etcdctl/v3", "etcdctl", "v3.6.16"),
-    module("etcdutl/v3", "etcdutl", "v3.6.16"),
+    module("api/v3", "api", "v3.6.18"),
+    module("client/pkg/v3", "client/pkg", "v3.6.18"),
+    module("client/v3", "client/v3", "v3.6.18"),
+    module("pkg/v3", "pkg", "v3.6.18"),
+    module("server/v3", "server", "v3.6.18"),
+    module("etcdctl/v3", "etcdctl", "v3.6.18"),
+    module("etcdutl/v3", "etcdutl", "v3.6.18"),
 ];
 
 /// Uses the real etcd with its current repository layout.
@@ -26,7 +26,7 @@ fn reproduces_the_etcd_build() {
     let source = Source {
         recipe: repository().join("recipes/vm-1node.toml"),
         toy: None,
-        version: "3.6.16",
+        version: "3.6.18",
         arch: "amd64",
         modules: CURRENT.to_vec(),
     };

@@ -38,10 +38,10 @@ fn looks_up_upstreams_client_once_for_nodes_of_a_different_architecture() {
     let dir = scratch();
     etcd_binaries();
     let site = release_site(dir.path());
-    let digest = sha256(&site.join("v3.6.16/etcd-v3.6.16-linux-amd64.tar.gz"));
+    let digest = sha256(&site.join("v3.6.18/etcd-v3.6.18-linux-amd64.tar.gz"));
     let recipe = recipe_copy(dir.path(), "debian-3node");
     edit(&recipe, |text| {
-        let release = "source = \"release\"\nversion = \"3.6.16\"";
+        let release = "source = \"release\"\nversion = \"3.6.18\"";
         text.replace("source = \"debian\"", release)
             .replace("\"amd64\"", "\"arm64\"")
     });
@@ -51,6 +51,6 @@ fn looks_up_upstreams_client_once_for_nodes_of_a_different_architecture() {
     assert!(!lock.contains(&format!("amd64 = \"{digest}\"")));
     for options in [&mirror[..], &["--offline"]] {
         let output = must(&mut version(&recipe, options));
-        assert!(output.contains("etcdctl version: 3.6.16"), "{output}");
+        assert!(output.contains("etcdctl version: 3.6.18"), "{output}");
     }
 }

@@ -131,7 +131,7 @@ fn node_can_override_the_etcd_release() {
             .unwrap();
         tool("tar", &["-xOzf", archive, note])
     };
-    assert!(note("etcd-0").contains("3.6.16"), "{}", note("etcd-0"));
+    assert!(note("etcd-0").contains("3.6.18"), "{}", note("etcd-0"));
     assert!(note("etcd-1").contains("3.6.15"), "{}", note("etcd-1"));
 
     // If the lock lacks a node's version, the error identifies that node.

@@ -113,7 +113,7 @@ fn explains_a_build_before_and_after_it_runs() {
     let go = &lock["etcd"]["build"]["go"];
     let version = go["toolchain"]["version"].as_str().unwrap();
     let toolchain = format!("go-toolchain:{version}");
-    let modules = "go-modules:3.6.16";
+    let modules = "go-modules:3.6.18";
     for arrow in [
         (toolchain.as_str(), modules),
         (toolchain.as_str(), "etcd:build-amd64"),

@@ -9,7 +9,7 @@ use crate::support::{build, imgbuild, must, run, scratch};
 use std::path::Path;
 use std::time::Duration;
 
-const BUILT: &str = "source = \"build\"\nversion = \"3.6.16\"";
+const BUILT: &str = "source = \"build\"\nversion = \"3.6\"";
 const RECLAIM: &str = "usr/local/lib/imgbuild/etcd-reclaim";
 /// Each adds 64 records, of which four fill a page. So these take two thirds of the quota.
 const MIXED_ROUNDS: usize = 170;

@@ -10,7 +10,7 @@ use crate::support::{imgbuild, must};
 use std::time::Instant;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
-const BUILT: &str = "source = \"build\"\nversion = \"3.6.16\"";
+const BUILT: &str = "source = \"build\"\nversion = \"3.6\"";
 /// A small quota, which fills in less than two minutes.
 const KEYS: &str = "quota = '24M'\nuser = [{ name = 'app', roles = ['root'] }]";
 

@@ -70,7 +70,7 @@ fn no_command_changes_a_node_that_is_ahead_of_the_lock() {
             "reboot --yes",
             "shutdown etcd-1 --yes",
             "shutdown --confirm vm-3node",
-            "upgrade 3.6.16 --yes",
+            "upgrade 3.6.18 --yes",
             "member replace etcd-1 --yes",
             "restore backup.db --confirm vm-3node",
         ],

@@ -77,7 +77,7 @@ fn builds_and_deploys_nodes_without_etcd() {
         "defrag",
         "updates",
         "etcdctl member list",
-        "upgrade 3.6.16",
+        "upgrade 3.6.18",
         "member add ns1",
         "restore data.db --confirm plain",
     ] {

@@ -114,11 +114,7 @@ fn full_database_of_one_member_is_restored_and_undone() {
     assert_restores_and_undoes(&members, &[FIRST]);
 
     // An edit that is not locked must not keep this machine from unpacking the snapshot.
-    replace_in(
-        &members.recipe,
-        "version = \"3.6.16\"",
-        "version = \"3.6.17\"",
-    );
+    replace_in(&members.recipe, "version = \"3.6\"", "version = \"3.6.17\"");
     // The power fails after the present data is deleted.
     must(&mut members.nodes.imgbuild("snapshot full.db"));
     members.sh(FIRST, "PATIENT_ETCDCTL=yes etcdctl del data/2");

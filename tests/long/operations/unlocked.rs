@@ -49,7 +49,7 @@ fn commands_that_build_nothing_ignore_unlocked_edits() {
         "[image]\n",
         "[image]\npackages = ['jq']\nencrypt = 'key'\n",
     );
-    replace_in(recipe, "version = \"3.6.", "version = \"3.5.");
+    replace_in(recipe, "version = \"3.6", "version = \"3.5");
     let read_lock = || fs_err::read(recipe.with_extension("lock")).unwrap();
     let lock = read_lock();
     let error = must_fail(&mut nodes.imgbuild("deploy --yes"), 4);

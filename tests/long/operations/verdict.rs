@@ -30,7 +30,7 @@ fn append(recipe: &Path, more: &str) {
 }
 
 fn use_debians_etcd(recipe: &Path) {
-    let built = "source = \"build\"\nversion = \"3.6.16\"";
+    let built = "source = \"build\"\nversion = \"3.6\"";
     replace_in(recipe, built, "source = 'debian'");
     must(imgbuild().arg("lock").arg(recipe));
 }

@@ -37,7 +37,7 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     );
     replace_in(
         &recipe,
-        "\"build\"\nversion = \"3.6.16\"",
+        "\"build\"\nversion = \"3.6\"",
         &format!("\"release\"\nversion = \"{OLDER}\""),
     );
     must(inputs.add_to(imgbuild().arg("lock").arg(&recipe)));
@@ -54,11 +54,11 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     must(&mut nodes.imgbuild("renew --keys"));
     // Three boots in a row, each of which can take seven minutes on a busy host.
     must_within(
-        inputs.add_to(&mut nodes.imgbuild("upgrade 3.6.16")),
+        inputs.add_to(&mut nodes.imgbuild("upgrade 3.6.18")),
         Duration::from_secs(3600),
     );
     for node in NODES {
-        assert_says(&nodes.cluster.read_page(node, "/version"), &["\"3.6.16\""]);
+        assert_says(&nodes.cluster.read_page(node, "/version"), &["\"3.6.18\""]);
     }
     replace(&mut nodes, "etcd-2");
 

@@ -9,7 +9,7 @@ use crate::support::servers::debian_archive::Archive;
 use crate::support::{build, imgbuild, must, must_fail, scratch};
 use std::path::{Path, PathBuf};
 
-const BUILT: &str = "source = \"build\"\nversion = \"3.6.16\"";
+const BUILT: &str = "source = \"build\"\nversion = \"3.6\"";
 const NEW_PEER_PORT: &str =
     "peer_listeners = ['0.0.0.0:2390']\nadvertise_peer = ['https://{address}:2390']";
 const COMMANDS: [&str; 9] = [
@@ -48,7 +48,7 @@ const SETTINGS: &[Edit] = &[
     ),
     (|text| add_to_etcd(text, "config = 'environment'"), &[]),
     (
-        |text| text.replace("3.6.16", "3.7.2"),
+        |text| text.replace("version = \"3.6\"", "version = \"3.7.2\""),
         &[("member", "version is 3.6 on etcd-1, but 3.7")],
     ),
     (|text| format!("{text}[[etcd.user]]\nname = 'app'\n"), &[]),
@@ -70,7 +70,7 @@ const DIRECTORIES: &[Edit] = &[
     (
         |text| text.replace(BUILT, "source = 'debian'"),
         &[
-            ("deploy", "from 3.6.16 to 3.5."),
+            ("deploy", "from 3.6.18 to 3.5."),
             ("member", "directory of binaries"),
             ("restore", "directory of binaries"),
         ],
@@ -189,7 +189,10 @@ fn commands_work_or_refuse_after_changed_nodes() {
 fn cluster_with_data_upgrades_and_downgrades_under_a_client() {
     let dir = scratch();
     let (recipe, text, nodes) = start_members(dir.path(), 3);
-    edit_recipe(&recipe, &text.replace("3.6.16", "3.7.2"));
+    edit_recipe(
+        &recipe,
+        &text.replace("version = \"3.6\"", "version = \"3.7.2\""),
+    );
     let archive = Archive::of_lock(
         &dir.path().join("archive"),
         &recipe.with_extension("lock"),
@@ -217,9 +220,9 @@ fn cluster_with_data_upgrades_and_downgrades_under_a_client() {
             .then_some(())
             .ok_or(answer)
     });
-    assert_says(&must_fail(&mut upgrade("3.6.16"), 3), &["--downgrade"]);
-    must(&mut upgrade("3.6.16 --downgrade"));
-    assert_all_run("3.6.16");
+    assert_says(&must_fail(&mut upgrade("3.6.18"), 3), &["--downgrade"]);
+    must(&mut upgrade("3.6.18 --downgrade"));
+    assert_all_run("3.6.18");
     client.finish();
     nodes.wait();
 }

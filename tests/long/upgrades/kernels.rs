@@ -267,7 +267,7 @@ fn new_card_takes_a_package_and_then_two_kernels() {
         replace_in(&recipe, old, new);
         must(imgbuild().arg("lock").arg(&recipe));
     };
-    edit("\"build\"\nversion = \"3.6.16\"", "\"debian\"");
+    edit("\"build\"\nversion = \"3.6\"", "\"debian\"");
     let node = Deployed {
         recipe: &recipe,
         out: out.path(),

@@ -44,7 +44,7 @@ fn signed_recipe(dir: &Path) -> (PathBuf, PathBuf) {
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
     replace_in(&recipe, "encrypt = \"tpm2\"", "kernel_modules = \"needed\"");
-    replace_in(&recipe, "\"build\"\nversion = \"3.6.16\"", "\"debian\"");
+    replace_in(&recipe, "\"build\"\nversion = \"3.6\"", "\"debian\"");
     // Otherwise the first package would bring all the Essential ones with it.
     replace_in(&recipe, "essential = false", "essential = true");
     replace_in(&recipe, "localhost", ROUTER);

@@ -24,7 +24,7 @@ fn etcd_runs_as_a_static_pod() {
     images.sort_unstable();
     assert_eq!(
         images,
-        ["localhost/etcd:3.6.16 true", "localhost/pause:1 true"]
+        ["localhost/etcd:3.6.18 true", "localhost/pause:1 true"]
     );
     let log = console.run("journalctl --boot --identifier=etcd --output=cat --no-pager");
     assert!(log.contains("ready to serve client requests"), "{log}");

@@ -142,7 +142,7 @@ fn recreates_corrupt_objects_and_builds_identical_images() {
     let case = Case::new();
     must(&mut case.build());
     let good = sums(&case.out());
-    let archive = "fetch:etcd-v3.6.16-linux-amd64.tar.gz";
+    let archive = "fetch:etcd-v3.6.18-linux-amd64.tar.gz";
     // The store's own tests cover every kind of corruption for every object. Here each object is
     // corrupted twice, each time differently from its neighbours.
     for round in 0..2 {

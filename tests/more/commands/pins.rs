@@ -338,7 +338,6 @@ fn pins_of_go_are_taken_from_existing_locks() {
     let version = lock["etcd"]["build"]["version"].as_str().unwrap();
     let recipes = dir.path().join("recipes");
     fs_err::write(recipes.join("home.lock"), text.replace(version, "3.6.15")).unwrap();
-    replace_in(&recipes.join("home.toml"), version, "3.6.15");
     let before = server.asked().len();
     let update = list_changes(&["--all"]);
     for input in ["\"etcd\"", "\"go modules\"", "\"program "] {

@@ -95,7 +95,7 @@ fn upgrade_and_renewal_keep_the_kernel_of_a_raspberry_pi() {
     let recipe = small_copy(dir.path(), "pi-3node");
     let lock = recipe.with_extension("lock");
     let site = dir.path().join("site");
-    for version in ["3.6.16", "3.7.1"] {
+    for version in ["3.6.18", "3.7.1"] {
         let release = site.join(format!("v{version}"));
         fs_err::create_dir_all(&release).unwrap();
         let sums = format!("{}  etcd-v{version}-linux-arm64.tar.gz\n", "2".repeat(64));
@@ -154,7 +154,7 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let text = fs_err::read_to_string(&recipe).unwrap();
     // Start with an older etcd.
     let text = first_nodes(&text, 1).replace("source = \"build\"", "source = \"release\"");
-    let text = text.replace("version = \"3.6.16\"", &format!("version = \"{OLDER}\""));
+    let text = text.replace("version = \"3.6\"", &format!("version = \"{OLDER}\""));
     let text = text.replace("[etcd]\n", "[etcd]\nquota = \"16M\"\n");
     let inputs = Inputs::new(dir.path(), &recipe);
     fs_err::write(&recipe, &text).unwrap();
@@ -168,7 +168,7 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
 
     // Without `--yes`, nothing changes, including the local recipe and lock.
     let lock = fs_err::read(recipe.with_extension("lock")).unwrap();
-    let upgrade = || nodes.imgbuild("upgrade 3.6.16");
+    let upgrade = || nodes.imgbuild("upgrade 3.6");
     let error = must_fail(inputs.add_to(&mut upgrade()), 9);
     assert_says(&error, &["--yes"]);
     must(&mut nodes.shell("etcd-0", "root", "echo precious >/opt/db"));
@@ -192,10 +192,11 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     ]);
     must(command.arg("--etcd-mirror").arg(&inputs.releases));
     assert_eq!(pinned(), before);
-    assert!(version(&nodes).contains("\"3.6.16\""));
-    let text = text.replace(OLDER, "3.6.16");
+    assert!(version(&nodes).contains("\"3.6.18\""));
+    // An exact version stays exact.
+    let text = text.replace(OLDER, "3.6.18");
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);
-    assert!(out.path().join("before-etcd-3.6.16.db").exists());
+    assert!(out.path().join("before-etcd-3.6.db").exists());
     assert_eq!(done(&mut nodes.imgbuild("deploy"))["effect"], "nothing");
 
     // Roll back to the previous version.

@@ -18,7 +18,7 @@ pub const POD: Walkthrough = Walkthrough {
 /// Asserts that the pod is running correctly and passes the walkthrough's checks.
 pub fn check_pod(console: &mut Console) {
     let listed = console.run("podman ps --format '{{.Names}} {{.Image}} {{.State}}'");
-    let etcd = "etcd-etcd localhost/etcd:3.6.16 running";
+    let etcd = "etcd-etcd localhost/etcd:3.6.18 running";
     assert!(listed.lines().any(|line| line == etcd), "{listed}");
 
     let [ca, cert, key] = POD.files;

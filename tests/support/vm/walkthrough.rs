@@ -177,10 +177,10 @@ pub fn etcd_version(recipe: &str) -> String {
 pub fn check_kubeadm(cluster: &Cluster, console: &mut Console) {
     let (node, _) = KUBEADM.nodes[0];
     let version = cluster.read_page(node, "/version");
-    assert!(version.contains("\"etcdserver\":\"3.6.16\""), "{version}");
+    assert!(version.contains("\"etcdserver\":\"3.6.18\""), "{version}");
     let origin = console.run("cat /usr/share/doc/imgbuild/etcd-origin.json");
     assert!(
-        origin.contains("etcd-v3.6.16-linux-amd64.tar.gz"),
+        origin.contains("etcd-v3.6.18-linux-amd64.tar.gz"),
         "{origin}"
     );
     let listening = console.run("cat /proc/net/tcp /proc/net/tcp6");
@@ -238,7 +238,7 @@ impl Kubeadm {
         // Use the version that the shared store has compiled, since the archive is assembled from
         // it.
         let recipe = walkthrough.open(dir, |text| {
-            text.replace("version = \"3.6.14\"", "version = \"3.6.16\"")
+            text.replace("version = \"3.6\"", "version = \"3.6.18\"")
         });
         let lock_file = recipe.with_extension("lock");
         let archive = Archive::of_lock(&dir.join("archive"), &lock_file, "amd64");

@@ -6,7 +6,7 @@ use super::future::is_in_future;
 use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
-use imgbuild_base::{DAY, Epoch, TreePath, credentials};
+use imgbuild_base::{DAY, Epoch, EtcdVersion, TreePath, credentials};
 use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
@@ -195,6 +195,13 @@ impl Debian {
 }
 
 impl EtcdLock {
+    pub const fn version(&self) -> EtcdVersion {
+        match self {
+            Self::Release(lock) => lock.version,
+            Self::Build(lock) => lock.version,
+        }
+    }
+
     /// Whether this entry matches a recipe's etcd source.
     pub fn matches_source(&self, source: EtcdSource) -> bool {
         let (version, pinned) = match (self, source) {

@@ -1,7 +1,7 @@
 //! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
 use super::pin_content::ContentPinner;
-use super::pin_etcd::EtcdPinner;
+use super::pin_etcd::{EtcdPinner, PinnedEtcds, ReleaseChoice};
 use super::pin_ids::IdPinner;
 use super::promotion::Promotion;
 use super::repositories;
@@ -35,6 +35,8 @@ use std::sync::Arc;
 pub struct LockOptions {
     /// The packages to update.
     pub update: UpdatePolicy,
+    /// Whether a series of etcd takes its newest release, even if `update` moves nothing.
+    pub updates_etcd: bool,
     /// Whether to update the timestamp even if nothing else changes.
     pub renew: bool,
     /// Suites to skip.
@@ -45,6 +47,16 @@ pub struct LockOptions {
     pub diff_only: bool,
     /// The cluster whose pins are preferred to the recipe's own.
     pub promotion: Option<Promotion>,
+}
+
+impl LockOptions {
+    fn choose_etcd(&self) -> ReleaseChoice<'_> {
+        match &self.promotion {
+            _ if self.updates_etcd || self.update.should_update("etcd") => ReleaseChoice::Newest,
+            Some(promotion) => ReleaseChoice::Tested(&promotion.tested),
+            None => ReleaseChoice::Locked,
+        }
+    }
 }
 
 /// The changes from the previous lock, and whether the file is written.
@@ -217,13 +229,17 @@ impl Locker<'_> {
         let pinner = EtcdPinner {
             recipe,
             old: Some(old),
+            choice: self.options.choose_etcd(),
             update: &self.options.update,
             resources: &resources,
             events: self.events,
         };
-        let etcds = pinner.pin()?;
-        let is_renewed = self.options.renew || !old.pinned_etcds().eq(&etcds);
-        let mut lock = old.clone().with_etcds(recipe, etcds);
+        let PinnedEtcds {
+            recipe: moved,
+            locks,
+        } = pinner.pin()?;
+        let is_renewed = self.options.renew || !old.pinned_etcds().eq(&locks);
+        let mut lock = old.clone().with_etcds(&moved, locks);
         if !self.options.diff_only {
             lock.ids.pin_users(recipe);
         }
@@ -279,6 +295,7 @@ impl Locker<'_> {
                 old,
                 pins,
                 update: &options.update,
+                etcd: options.choose_etcd(),
                 runners: &runners,
                 renew: options.renew,
                 skip: &options.skip,
@@ -317,8 +334,10 @@ impl Locker<'_> {
         guessed: Option<&JobRunners>,
         resources: &Resources,
     ) -> Result<Installation, AnyError> {
-        let (project, events) = (self.project, self.events);
         let ResolvedLock { mut lock, archive } = resolved;
+        let (mut project, events) = (self.project.clone(), self.events);
+        project.recipe.follow_locked_etcd(&lock.inputs);
+        let project = &project;
         if self.options.diff_only {
             return Ok(Installation::Works(Box::new(lock)));
         }

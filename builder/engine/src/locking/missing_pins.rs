@@ -79,6 +79,7 @@ impl MissingPins {
                 Self::UserIds => UpdatePolicy::Freeze,
                 Self::WholeLock | Self::Inputs | Self::PackagesForUsers => UpdatePolicy::Keep,
             },
+            updates_etcd: false,
             renew: false,
             skip: Vec::new(),
             keyring,

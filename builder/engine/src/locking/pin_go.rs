@@ -30,7 +30,7 @@ pub(super) fn builtin_locks(text: &str) -> impl Iterator<Item = Lock> {
 
 /// Calls `work` with a resolver that knows the toolchains of `lock`, and keeps its files in
 /// `scratch`. `subject` identifies the request, whose downloads may remain from an interrupted run.
-fn with_resolver<T>(
+pub(super) fn with_resolver<T>(
     resources: &Resources,
     events: &Events,
     subject: &str,

@@ -5,7 +5,7 @@
 use super::held_kernel::PackagePolicy;
 use super::update_policy::UpdatePolicy;
 use crate::lock::diff::{LockChange, diff};
-use crate::lock::{Debian, Lock};
+use crate::lock::{Debian, EtcdLock, Lock};
 use imgbuild_base::{AnyError, Failure, PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::version::Version;
@@ -182,7 +182,7 @@ fn list_usable<'l>(
         .collect()
 }
 
-/// Returns the version of each package and published program. Only packages have a machine.
+/// Returns the version of each package and published program, and of etcd. Only packages have a machine.
 fn list_versions(lock: &Lock) -> BTreeMap<(Option<Machine>, &str), Version> {
     let packages = lock.machines().flat_map(|(machine, debian)| {
         let packages = debian
@@ -205,5 +205,7 @@ fn list_versions(lock: &Lock) -> BTreeMap<(Option<Machine>, &str), Version> {
             .replace('-', "~");
         Some(((None, program.name.as_str()), version.parse().ok()?))
     });
-    packages.chain(programs).collect()
+    let etcd = lock.pinned_etcds().map(EtcdLock::version).min();
+    let etcd = etcd.and_then(|version| Some(((None, "etcd"), version.to_string().parse().ok()?)));
+    packages.chain(programs).chain(etcd).collect()
 }

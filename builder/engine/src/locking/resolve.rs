@@ -3,7 +3,7 @@
 
 use super::error::LockingError;
 use super::indexes::IndexSource;
-use super::pin_etcd::EtcdPinner;
+use super::pin_etcd::{EtcdPinner, PinnedEtcds, ReleaseChoice};
 use super::resolve_machine::{ArchiveNames, MachineResolver};
 use super::update_policy::UpdatePolicy;
 use crate::install_check::job_runners::JobRunners;
@@ -30,6 +30,7 @@ pub struct Resolver<'a> {
     pub pins: Option<&'a Lock>,
     pub content: &'a ContentLock,
     pub update: &'a UpdatePolicy,
+    pub(super) etcd: ReleaseChoice<'a>,
     pub runners: &'a JobRunners,
     /// Whether to reissue certificates even if nothing else changed.
     pub renew: bool,
@@ -90,11 +91,12 @@ impl Resolver<'_> {
         let pinner = EtcdPinner {
             old: self.pins,
             recipe: self.recipe,
+            choice: self.etcd,
             update: self.update,
             resources: self.resources,
             events: self.events,
         };
-        let etcds = pinner.pin()?;
+        let PinnedEtcds { recipe, locks } = pinner.pin()?;
         let same_packages = |old: &&Lock| {
             let mut all = machines.iter();
             all.all(|(machine, new)| old.debian(*machine).has_same_packages(new))
@@ -103,7 +105,7 @@ impl Resolver<'_> {
         let updated = self.find_last_update(&machines);
         let (_, debian) = machines.remove(0);
         let epoch = unchanged.map_or(self.now, |old| old.epoch);
-        let lock = Lock::new(self.recipe, epoch, debian, etcds)
+        let lock = Lock::new(&recipe, epoch, debian, locks)
             .with_packages_updated(updated)
             .with_other_machines(machines)
             .with_content(self.content);
@@ -117,7 +119,7 @@ impl Resolver<'_> {
         };
         if old.pinned_etcds().eq(lock.pinned_etcds())
             && old.content == *self.content
-            && old.check(self.recipe).is_ok()
+            && old.check(&recipe).is_ok()
         {
             let new = lock;
             let mut lock = old.clone().with_packages_updated(updated);

@@ -6,6 +6,7 @@ pub mod boot_keys;
 pub mod epoch;
 mod etcd_variables;
 pub mod expiry;
+mod firewall_files;
 pub mod formats;
 pub mod hazards;
 pub mod last_keys;
@@ -16,6 +17,7 @@ pub(crate) mod own_packages;
 pub mod passphrase;
 pub mod private;
 mod public_files;
+pub mod release_dirs;
 pub mod request;
 pub mod role_bypasses;
 pub mod secret;
@@ -26,10 +28,10 @@ pub mod unlocked;
 pub mod upkeep;
 
 use crate::lock::{Lock, LockError};
-use crate::output::private_temp_dir;
+use crate::output::{TemporaryDir, private_temp_dir};
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName, input};
 use imgbuild_cluster::ComposeNodeError;
-use imgbuild_recipe::values::{EtcdVersion, SourcePath};
+use imgbuild_recipe::values::{EtcdRequirement, SourcePath};
 use imgbuild_recipe::{
     EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockedDefaults, NodeFileError, Recipe,
     RecipeErrors, RecipeOrigin, RecipeSource, UnlockedLine, resolved,
@@ -40,7 +42,6 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tempfile::TempDir;
 use unlocked::UnlockedEdits;
 
 /// An error loading a recipe, its lock or one of its local files.
@@ -125,7 +126,7 @@ impl Classified for ProjectError {
 pub struct Project {
     source: RecipeSource,
     /// The files of a built-in recipe, unpacked so that they are read like those of any other.
-    unpacked: Option<Arc<TempDir>>,
+    unpacked: Option<Arc<TemporaryDir>>,
     text: String,
     places: KeyLocations,
     defaults: LockedDefaults,
@@ -220,16 +221,16 @@ impl Project {
     /// # Errors
     /// Fails if the lock cannot be serialised.
     pub fn with_lock(&self, lock: &Lock) -> Result<Self, LockError> {
-        Ok(Self {
-            lock: Some(lock.to_text()?),
-            ..self.clone()
-        })
+        let mut project = self.clone();
+        project.lock = Some(lock.to_text()?);
+        project.recipe.follow_locked_etcd(&lock.inputs);
+        Ok(project)
     }
 
     /// Returns the project with a different etcd version on all nodes, without writing any files.
     /// The version is set in the recipe's own text, even if it currently comes from a base recipe
     /// that other clusters share.
-    pub fn with_etcd(&self, version: EtcdVersion) -> Result<Self, ProjectError> {
+    pub fn with_etcd(&self, version: EtcdRequirement) -> Result<Self, ProjectError> {
         if self.recipe.etcd_sources() == [resolved::EtcdSource::Debian] {
             return Err(ProjectError::DebianVersion);
         }
@@ -239,7 +240,8 @@ impl Project {
         let project = Self::new(source, settled, self.writer.clone())?;
         let is_other = |node: &&resolved::Node| {
             let programs = node.etcd_binaries();
-            programs.is_some_and(|(source, _)| source.version() != Some(version))
+            programs
+                .is_some_and(|(source, _)| source.version().is_none_or(|own| !version.matches(own)))
         };
         match project.recipe.nodes.iter().find(is_other) {
             Some(node) => Err(ProjectError::OwnVersion {
@@ -398,7 +400,7 @@ impl Project {
     pub fn source_dir(&self) -> Option<&Path> {
         match &self.source.origin {
             RecipeOrigin::File(recipe) => Some(recipe.parent().unwrap_or(Path::new(""))),
-            RecipeOrigin::Builtin { .. } => self.unpacked.as_deref().map(TempDir::path),
+            RecipeOrigin::Builtin { .. } => self.unpacked.as_deref().map(TemporaryDir::path),
         }
     }
 
@@ -431,7 +433,7 @@ impl Project {
     }
 }
 
-fn unpack_to_temp_dir(files: &[(&str, &str)]) -> io::Result<Option<Arc<TempDir>>> {
+fn unpack_to_temp_dir(files: &[(&str, &str)]) -> io::Result<Option<Arc<TemporaryDir>>> {
     if files.is_empty() {
         return Ok(None);
     }
@@ -463,7 +465,10 @@ mod tests {
 
         let version = "3.6.16".parse().unwrap();
         let other = project.with_etcd(version).unwrap();
-        assert_eq!(other.recipe.etcd_sources()[0].version(), Some(version));
+        assert_eq!(
+            other.recipe.etcd_sources()[0].version(),
+            Some(version.lowest())
+        );
         assert!(other.places()["etcd.version"].file.ends_with("bern.toml"));
         assert!(other.file_text().starts_with(site));
         let own = other.file_text().strip_prefix(site).unwrap();

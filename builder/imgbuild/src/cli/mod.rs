@@ -153,6 +153,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             secret,
         } => {
             let options = LockOptions {
+                updates_etcd: false,
                 update: lock::update_policy(update, all, renew && from.is_none()),
                 promotion: from
                     .map(|name| lock::read_promotion(name, allow_downgrade))

@@ -2,20 +2,25 @@
 //! in the configuration file.
 //!
 //! The [`ALL`] table follows the flag definitions of the [`LATEST_RELEASES`]; Debian
-//! trixie's 3.5.16 has the same flags as 3.5.35. A test compares it with the help text of the built
+//! trixie's 3.5.16 has the same flags. A test compares it with the help text of the built
 //! etcd.
 
 mod option;
 mod table;
 mod value;
 
+use imgbuild_base::EtcdVersion;
 pub use option::{ConfigFileKey, EtcdOption, EtcdSeries, OptionKind, OptionOwner};
 pub use table::ALL;
 pub(crate) use value::parse_go_duration;
 pub use value::{OptionValue, OptionValueError};
 
-/// The newest known release of each series.
-pub const LATEST_RELEASES: [&str; 3] = ["3.5.35", "3.6.16", "3.7.3"];
+/// The newest known release of each series. A series stands for it until a lock pins one.
+pub const LATEST_RELEASES: [EtcdVersion; 3] = [
+    EtcdVersion::new(3, 5, 37),
+    EtcdVersion::new(3, 6, 18),
+    EtcdVersion::new(3, 7, 5),
+];
 
 /// Looks up an option by name, in any series.
 pub fn find(name: &str) -> Option<&'static EtcdOption> {

@@ -114,8 +114,8 @@ pub(super) static COMMAND: TextForm = TextForm {
 };
 pub(super) static VERSION: TextForm = TextForm {
     what: "version",
-    pattern: "^[0-9]+\\.[0-9]+\\.[0-9]+$",
-    example: "3.6.16",
+    pattern: "^[0-9]+\\.[0-9]+(\\.[0-9]+)?$",
+    example: "3.6",
     mend: suggest::version,
 };
 pub(super) static PATH: TextForm = TextForm {

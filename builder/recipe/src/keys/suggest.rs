@@ -5,10 +5,9 @@ use imgbuild_base::{ByteSize, HostName};
 use ipnet::IpNet;
 use std::net::IpAddr;
 
-use crate::etcd_options::LATEST_RELEASES;
 use crate::keys::texts::CertificateName;
 use crate::values::{
-    ConfigLine, Country, DropInName, EnvName, EtcdVersion, FileMode, KeyPattern, ListenAddress,
+    ConfigLine, Country, DropInName, EnvName, EtcdRequirement, FileMode, KeyPattern, ListenAddress,
     MacAddress, MirrorUrl, ModuleName, OpenPort, PackageName, RepositoryName, San, SecretName,
     SigningKeyPath, SourcePath, TimeZone, UnitName, UrlPattern,
 };
@@ -126,17 +125,10 @@ pub(crate) fn size(text: &str) -> Option<String> {
     if_valid::<ByteSize>(guess)
 }
 
-/// Strips a version's leading `v`, or adds a missing patch number: the latest known one.
+/// Strips a version's leading `v`, or a wildcard at its end.
 pub(crate) fn version(text: &str) -> Option<String> {
     let bare = text.trim().trim_start_matches('v');
-    let mut latest = LATEST_RELEASES.into_iter();
-    let latest = latest.find(|it| {
-        it.rsplit_once('.')
-            .is_some_and(|(series, _)| series == bare)
-    });
-    if_valid::<EtcdVersion>(bare.to_owned())
-        .or_else(|| latest.map(str::to_owned))
-        .or_else(|| if_valid::<EtcdVersion>(format!("{bare}.0")))
+    if_valid::<EtcdRequirement>(bare.trim_end_matches(['.', 'x', '*']).to_owned())
 }
 
 /// Adds a missing leading slash.

@@ -5,17 +5,18 @@ use crate::checker::{
     KeyDeclaration, Located, OptionalValue, Reported, Table, error_at, or_inherited,
 };
 use crate::etcd_options::EtcdSeries;
+use crate::etcd_options::LATEST_RELEASES;
 use crate::keys::etcd as keys;
 use crate::keys::texts::AbsolutePath;
 use crate::resolved::{ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, RunMode};
-use crate::values::EtcdVersion;
+use crate::values::{EtcdRequirement, EtcdVersion};
 use imgbuild_base::{Arch, TreePath};
 
 /// The unresolved keys. Node values override cluster values, which override the defaults.
 #[derive(Clone)]
 pub(super) struct EtcdKeys {
     source: OptionalValue<EtcdSourceKind>,
-    version: OptionalValue<EtcdVersion>,
+    version: OptionalValue<EtcdRequirement>,
     bin_dir: OptionalValue<TreePath>,
     data_dir: OptionalValue<TreePath>,
     wal_dir: OptionalValue<TreePath>,
@@ -141,13 +142,17 @@ impl EtcdKeys {
             .and_then(|path| resolve_config_path(table, config?, path));
         let plain = self.plain.clone()?;
 
-        let version = version?;
+        let requirement = version?;
+        let mut known = LATEST_RELEASES.into_iter();
+        let version = known.find(|version| requirement.matches(*version));
+        let version = version.unwrap_or(requirement.lowest());
         Ok(Etcd {
             source: match source? {
                 EtcdSourceKind::Release => EtcdSource::Release { version },
                 EtcdSourceKind::Build => EtcdSource::Build { version },
                 EtcdSourceKind::Debian => EtcdSource::Debian,
             },
+            follows_series: !debian && requirement != EtcdRequirement::Exact(version),
             bin_dir: bin_dir?,
             data_dir: data_dir?,
             wal_dir: wal_dir?,
@@ -158,7 +163,11 @@ impl EtcdKeys {
         })
     }
 
-    fn resolve_version(&self, table: &Table<'_>, debian: bool) -> Result<EtcdVersion, Reported> {
+    fn resolve_version(
+        &self,
+        table: &Table<'_>,
+        debian: bool,
+    ) -> Result<EtcdRequirement, Reported> {
         match self.version.clone()? {
             Some(found) if debian && found.written => Err(table.checker().report(
                 error_at(
@@ -361,10 +370,10 @@ fn config_style(
 
 fn check_version_supported(
     table: &Table<'_>,
-    version: &Located<EtcdVersion>,
-) -> Result<EtcdVersion, Reported> {
-    let EtcdVersion { major, minor, .. } = version.value;
-    if EtcdSeries::of(version.value).is_some() {
+    version: &Located<EtcdRequirement>,
+) -> Result<EtcdRequirement, Reported> {
+    let lowest @ EtcdVersion { major, minor, .. } = version.value.lowest();
+    if EtcdSeries::of(lowest).is_some() {
         return Ok(version.value);
     }
     let known: Vec<String> = EtcdSeries::ALL.iter().map(ToString::to_string).collect();

@@ -326,6 +326,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
         warnings: Vec::new(),
     };
     artifacts::assign_to_nodes(&artifacts?, &mut recipe.nodes)?;
+    recipe.follow_locked_etcd(checker.defaults().inputs());
     base::add_essential(&mut recipe.nodes, checker.defaults());
     if checker.defaults().persists_srv() {
         directories::persist_srv(&mut recipe.nodes);

@@ -274,9 +274,16 @@ fn read_node(
                 })),
                 None if shared.has_etcd => {
                     let Etcd {
-                        source, bin_dir, ..
+                        source,
+                        follows_series,
+                        bin_dir,
+                        ..
                     } = etcd?;
-                    let etcd = NodeBinaries { source, bin_dir };
+                    let etcd = NodeBinaries {
+                        source,
+                        follows_series,
+                        bin_dir,
+                    };
                     ClusterRole::Client { etcd }
                 }
                 None => ClusterRole::None {},

@@ -9,10 +9,13 @@ pub(crate) use super::former_keys::{CONSOLE_KEY, SRV_KEY};
 use super::inputs::LockInputs;
 use super::reading::read_with;
 use crate::resolved::{Node, Suite};
+use crate::values::EtcdRequirement;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use toml::Value;
 use toml::de::DeTable;
+
+const ETCD_VERSION: &str = "etcd.version";
 
 /// The table `[defaults]` of a lock, by dotted key.
 pub type PinnedDefaults = BTreeMap<String, DefaultValue>;
@@ -49,6 +52,8 @@ pub struct LockedDefaults {
     /// In TOML, by dotted key.
     omitted: BTreeMap<String, String>,
     lock: LockPart,
+    /// Whether the packages are about to be resolved again.
+    forgets_packages: bool,
 }
 
 impl LockedDefaults {
@@ -58,19 +63,36 @@ impl LockedDefaults {
         // A routine update must not move nodes to the next Debian release.
         let suite = lock.inputs.get(Suite::KEY);
         let suite = suite.map(|suite| (Suite::KEY.to_owned(), Value::from(suite).to_string()));
+        // Nor to a different series of etcd.
+        let etcd = lock
+            .inputs
+            .get(ETCD_VERSION)
+            .and_then(|version| version.parse().ok());
+        let series = etcd.map(|version| EtcdRequirement::series_of(version).to_string());
+        let series =
+            series.map(|series| (ETCD_VERSION.to_owned(), Value::from(series).to_string()));
         let pinned = lock.defaults.iter();
         let all = pinned
             .map(|(key, value)| (key.clone(), value.to_toml()))
-            .chain(suite);
+            .chain(suite)
+            .chain(series);
         let omitted = all
             .filter(|(key, _)| find_value(recipe, key).is_none())
             .collect();
-        Self { omitted, lock }
+        Self {
+            omitted,
+            lock,
+            forgets_packages: false,
+        }
     }
 
     /// Forgets which packages are locked, because they are about to be resolved again.
     pub(crate) fn forget_packages(&mut self) {
-        self.lock.inputs = LockInputs::default();
+        self.forgets_packages = true;
+    }
+
+    pub(crate) const fn inputs(&self) -> &LockInputs {
+        &self.lock.inputs
     }
 
     /// Whether all of the node's packages are locked without Debian's Essential ones.
@@ -80,6 +102,7 @@ impl LockedDefaults {
             .inputs
             .packages_without_essential(node.name.as_str());
         let mut named = node.system.base.named_packages();
+        let locked = locked.filter(|_| !self.forgets_packages);
         locked.is_some_and(|locked| named.all(|name| locked.contains(&name.as_str())))
     }
 

@@ -235,7 +235,7 @@ impl LockInputs {
         }
     }
 
-    fn find_etcd_source(&self, node: &str) -> Option<EtcdSource> {
+    pub(super) fn find_etcd_source(&self, node: &str) -> Option<EtcdSource> {
         let read = |of: &str| {
             let name = self.get(&format!("{of}etcd.source"))?;
             let version = || self.get(&format!("{of}etcd.version"))?.parse().ok();

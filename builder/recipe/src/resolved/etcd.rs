@@ -14,6 +14,9 @@ use std::net::SocketAddr;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Etcd {
     pub source: EtcdSource,
+    /// Whether the recipe names only the series, so that the lock decides the release.
+    #[serde(skip)]
+    pub follows_series: bool,
     /// The directory of etcd, etcdctl and etcdutl.
     pub bin_dir: TreePath,
     /// The data directory, below /var on the state partition.
@@ -103,6 +106,16 @@ impl EtcdSource {
         match self {
             Self::Release { version } | Self::Build { version } => Some(*version),
             Self::Debian => None,
+        }
+    }
+
+    /// Debian's package stays as it is.
+    #[must_use]
+    pub const fn with_version(self, version: EtcdVersion) -> Self {
+        match self {
+            Self::Release { .. } => Self::Release { version },
+            Self::Build { .. } => Self::Build { version },
+            Self::Debian => Self::Debian,
         }
     }
 

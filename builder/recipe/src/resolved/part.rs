@@ -31,6 +31,9 @@ pub struct MemberSettings {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeBinaries {
     pub source: EtcdSource,
+    /// Whether the recipe names only the series, so that the lock decides the release.
+    #[serde(skip)]
+    pub follows_series: bool,
     /// The directory of etcd, etcdctl and etcdutl.
     pub bin_dir: TreePath,
 }

@@ -42,7 +42,7 @@ pub(crate) use download::{ArchWord, Checksum, MemberName};
 pub use download::{ArtifactName, DownloadUrl, UrlWord};
 pub use etcd::{AutoCompaction, ClusterToken};
 pub use file::{AccountName, AccountRef, DebPath, FileMode, FileText, LinkTarget, SourcePath};
-pub use imgbuild_base::{EtcdVersion, PackageName};
+pub use imgbuild_base::{EtcdRequirement, EtcdVersion, PackageName};
 pub use imgbuild_systemd::UnitName;
 pub use kernel::{KernelArg, ModuleName, SysctlName, SysctlValue};
 pub(crate) use link::InterfaceAddress;

@@ -1,6 +1,6 @@
 //! Edits a recipe's text while preserving its formatting and comments.
 
-use crate::values::EtcdVersion;
+use crate::values::EtcdRequirement;
 use imgbuild_base::{Classified, ErrorClass, Failure};
 use toml_edit::{DocumentMut, Item, TomlError, Value, table};
 
@@ -19,7 +19,7 @@ impl Classified for EditError {
 ///
 /// # Errors
 /// Fails if `text` is not valid TOML.
-pub fn with_etcd_version(text: &str, version: EtcdVersion) -> Result<String, EditError> {
+pub fn with_etcd_version(text: &str, version: EtcdRequirement) -> Result<String, EditError> {
     with_value(text, "etcd", "version", &version.to_string())
 }
 

@@ -159,7 +159,7 @@ fn node_overrides_etcd_settings() {
 
 #[test]
 fn conflicting_cluster_settings_are_not_inherited() {
-    let cluster = "[etcd]\nsource = \"build\"\nversion = \"3.6.16\"\nbin_dir = \"/opt/etcd\"\n\
+    let cluster = "[etcd]\nsource = \"build\"\nversion = \"3.6.18\"\nbin_dir = \"/opt/etcd\"\n\
                    config = \"file\"\nconfig_path = \"/etc/x.yml\"";
     let [_, b] = etcds(cluster, "[node.etcd]\nsource = \"debian\"");
     assert_eq!((b.source, b.version()), (EtcdSource::Debian, None));
@@ -175,7 +175,7 @@ fn conflicting_cluster_settings_are_not_inherited() {
     );
     assert_eq!(a.bin_dir.absolute(), "/usr/bin");
     assert_eq!(b.bin_dir.absolute(), "/usr/local/bin");
-    assert_eq!(b.version().unwrap().to_string(), "3.6.16");
+    assert_eq!(b.version().unwrap().to_string(), "3.6.18");
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn lock_inputs_include_per_node_etcd() {
         differences.iter().map(ToString::to_string).collect()
     };
     assert_eq!(
-        shown("[node.etcd]\ndata_dir = \"/var/lib/b\"\nversion = \"3.6.16\""),
+        shown("[node.etcd]\ndata_dir = \"/var/lib/b\"\nversion = \"3.6.18\""),
         [""; 0]
     );
     assert_eq!(

@@ -408,7 +408,7 @@ fn lock_inputs_name_the_key_that_changed() {
         shown,
         [
             "etcd.source is \"debian\" in the recipe and \"release\" in the lock",
-            "etcd.version is absent in the recipe and \"3.6.16\" in the lock",
+            "etcd.version is absent in the recipe and \"3.6.18\" in the lock",
             "image.packages is \"htop\" in the recipe and \"\" in the lock",
         ]
     );

@@ -144,7 +144,7 @@ fn walkthrough_recipes_have_the_expected_settings() {
             source
         );
         assert_eq!(recipe.nodes[0].member().unwrap().etcd.config, config);
-        let image = (name == "static-pod").then_some("localhost/etcd:3.6.16");
+        let image = (name == "static-pod").then_some("localhost/etcd:3.6.18");
         assert_eq!(
             recipe.nodes[0]
                 .member()

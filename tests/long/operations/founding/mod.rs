@@ -14,7 +14,7 @@ use std::process::Command;
 
 const NODES: [&str; 5] = ["etcd-0", "etcd-1", "etcd-2", "etcd-3", "etcd-4"];
 const GATEWAY: &str = "10.40.0.1/24";
-const BUILT: &str = "source = \"build\"\nversion = \"3.6.16\"";
+const BUILT: &str = "source = \"build\"\nversion = \"3.6\"";
 const DEBIAN: &str = "source = 'debian'\nconfig = 'environment'";
 const NEWEST: &str = "source = 'build'\nversion = '3.7.2'\nconfig = 'flags'";
 

@@ -16,7 +16,7 @@ fn copy_recipe(dir: &Path, name: &str) -> PathBuf {
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = first_nodes(&text, 1).replace("bin_dir = \"/usr/local/bin\"\n", "");
     fs_err::write(&recipe, text).unwrap();
-    replace_in(&recipe, "\"build\"\nversion = \"3.6.16\"", "\"debian\"");
+    replace_in(&recipe, "\"build\"\nversion = \"3.6\"", "\"debian\"");
     recipe
 }
 

@@ -14,7 +14,7 @@ use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
 use imgbuild_operate::restore::SnapshotChoice;
 use imgbuild_operate::rollout::RolloutOptions;
 use imgbuild_operate::upgrade::UpgradeOptions;
-use imgbuild_recipe::values::EtcdVersion;
+use imgbuild_recipe::values::EtcdRequirement;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -308,8 +308,8 @@ pub(crate) struct UpgradeArgs {
     #[command(flatten)]
     pub(crate) nodes: NodesArgs,
 
-    /// The etcd version, such as 3.6.16.
-    pub(crate) version: EtcdVersion,
+    /// A series of etcd, such as 3.7, or one release, such as 3.7.5.
+    pub(crate) version: EtcdRequirement,
 
     /// Downgrade by one minor version. The members first convert their data to the older format.
     #[arg(long)]

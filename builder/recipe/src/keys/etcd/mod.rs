@@ -17,7 +17,7 @@ use crate::language::{
 };
 use crate::resolved::{Board, ConfigStyle, EtcdSourceKind, LogLevel, RunMode};
 use crate::values::{
-    AutoCompaction, EtcdVersion, ListenAddress, UrlPattern, VariableName, VariableValue,
+    AutoCompaction, EtcdRequirement, ListenAddress, UrlPattern, VariableName, VariableValue,
 };
 use imgbuild_base::{Arch, ByteSize};
 
@@ -77,11 +77,12 @@ pub(crate) static SOURCE: Key<EtcdSourceKind, DefaultPerWord<Arch>> = Key::depen
     "Where the binaries come from. If any member is armhf, its default applies to all nodes.",
 );
 
-pub(crate) static VERSION: Key<EtcdVersion, Required> = Key::default(
+pub(crate) static VERSION: Key<EtcdRequirement, Required> = Key::default(
     "version",
     &VERSION_FORM,
-    "\"3.6.16\"",
-    "The etcd release. Not allowed with `source = \"debian\"`, where the suite determines it.",
+    "\"3.6\"",
+    "A series of etcd, in which the lock pins a release and `lock --all` takes the newest, or one release such as \
+     `3.6.18`. Not allowed with `source = \"debian\"`, where the suite determines it.",
 );
 
 pub(crate) static BIN_DIR: Key<AbsolutePath, DefaultPerWord<EtcdSourceKind>> =
