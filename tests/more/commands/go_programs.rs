@@ -216,7 +216,10 @@ fn pins_of_a_program_are_worked_out_only_for_a_new_version() {
     relock(&exact, &[]);
     let before = go.proxy.asked().len();
     relock(&exact, &["--all"]);
-    assert_eq!(go.proxy.asked().len(), before);
+    let mut asked = go.proxy.asked().split_off(before);
+    // Apart from the list of etcd's releases.
+    asked.retain(|path| !path.contains("go.etcd.io"));
+    assert_eq!(asked, [""; 0]);
 }
 
 /// Lets the download of one module fail, and checks that a second run requests no other again.

@@ -334,7 +334,7 @@ fn known_leak_stops_a_deploy_but_no_repair() {
         "renew",
         "deploy --rollback --yes",
         "reboot --yes",
-        "build",
+        "build --node etcd-0",
     ] {
         site.must(line);
     }

@@ -162,14 +162,11 @@ fn host_etcdctl(cluster: &Cluster, names: &[&str]) -> Command {
     command
 }
 
-/// Returns the etcd version that a recipe pins.
+/// Returns the etcd version that a built-in recipe's lock pins.
 pub fn etcd_version(recipe: &str) -> String {
-    let path = repository().join("recipes").join(format!("{recipe}.toml"));
-    let text = fs_err::read_to_string(path).unwrap();
-    let line = text.lines().find(|line| line.starts_with("version"));
-    line.and_then(|line| line.split('"').nth(1))
-        .unwrap()
-        .to_owned()
+    let path = repository().join("recipes").join(format!("{recipe}.lock"));
+    let lock: toml::Table = fs_err::read_to_string(path).unwrap().parse().unwrap();
+    lock["inputs"]["etcd.version"].as_str().unwrap().to_owned()
 }
 
 /// Checks for upstream's etcd archive, kubeadm's certificates, and a metrics endpoint that needs no
