@@ -4,8 +4,8 @@
 use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::{object, packages, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
+use crate::support::servers::port::free_port;
 use crate::support::{build, must, scratch, shared_store};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command};
 
@@ -26,11 +26,7 @@ impl Old {
             let deb = object(&shared_store(), &package.sha256);
             must(Command::new("dpkg-deb").arg("-x").arg(deb).arg(dir));
         }
-        let port = || {
-            let free = TcpListener::bind("127.0.0.1:0").unwrap();
-            free.local_addr().unwrap().port()
-        };
-        let (client, peer) = (port(), port());
+        let (client, peer) = (free_port(), free_port());
         let endpoint = format!("http://127.0.0.1:{client}");
         let peer = format!("http://127.0.0.1:{peer}");
         let child = Command::new(dir.join("usr/bin/etcd"))

@@ -2,9 +2,9 @@
 //! when etcd starts with its options. Runs the compiled etcd and Debian's older one. The results
 //! for 3.7 were recorded once, since nothing else here compiles it.
 
+use crate::support::servers::port::free_port;
 use crate::support::{build, etcd_binaries, extract_layer, scratch, unsquash};
 use std::io::{BufRead as _, BufReader};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
@@ -90,11 +90,7 @@ fn flags(options: &str) -> Vec<String> {
 /// Returns whether etcd starts serving clients with these flags, and its last log line.
 fn etcd_starts(etcd: &Path, flags: &[String]) -> (bool, String) {
     let dir = scratch();
-    let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let [client, peer] = sockets.map(|socket| {
-        let port = socket.local_addr().unwrap().port();
-        format!("http://127.0.0.1:{port}")
-    });
+    let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", free_port()));
     let mut child = Command::new(etcd)
         .args([
             "--unsafe-no-fsync",

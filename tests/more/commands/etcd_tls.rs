@@ -3,6 +3,7 @@
 
 use crate::support::deadline::Deadline;
 use crate::support::servers::debian_archive::now;
+use crate::support::servers::port::free_port;
 use crate::support::{etcd_binaries, run, scratch};
 use imgbuild_base::{Epoch, Kind, Tree};
 use imgbuild_cluster::{Composer, Issuance, LowerLayers, RecipeFiles};
@@ -10,7 +11,6 @@ use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::{self, EtcdSeries};
 use std::fs::Permissions;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -80,9 +80,7 @@ impl Drop for Etcd {
 
 /// Returns currently free ports for clients, peers and metrics.
 pub(super) fn ports() -> (u16, u16, u16) {
-    let sockets = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let [a, b, c] = sockets.map(|socket| socket.local_addr().unwrap().port());
-    (a, b, c)
+    (free_port(), free_port(), free_port())
 }
 
 /// Starts etcd as the node's unit does, but with paths under `dir` and loopback addresses.

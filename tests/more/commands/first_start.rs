@@ -4,9 +4,9 @@
 use crate::limits;
 use crate::support::deadline::Deadline;
 use crate::support::fixtures::inputs::assert_says;
+use crate::support::servers::port::free_port;
 use crate::support::{etcd_binaries, must, repository, run, scratch};
 use imgbuild_cluster::first_start::PRESTART;
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -21,8 +21,7 @@ struct Member<'a> {
 
 impl<'a> Member<'a> {
     fn new(dir: &'a Path) -> Self {
-        let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [client, peer] = sockets.map(|socket| socket.local_addr().unwrap().port());
+        let (client, peer) = (free_port(), free_port());
         Self { dir, client, peer }
     }
 

@@ -4,11 +4,11 @@
 use crate::support::deadline::Deadline;
 use crate::support::nodes::loopback::{Cluster, QUOTA};
 use crate::support::program::json_output::message;
+use crate::support::servers::port::free_port;
 use crate::support::{etcd_binaries, imgbuild, must, must_fail, run};
 use imgbuild_base::Events;
 use imgbuild_operate::maintenance_lock::MaintenanceLock;
 use serde_json::Value;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -39,9 +39,7 @@ impl Cluster {
         }
         file = dir.join("here.yml");
         fs_err::write(&file, text.replace("30s", "1s")).unwrap();
-        let free = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = free.local_addr().unwrap().port();
-        drop(free);
+        let port = free_port();
         let mut prometheus = Command::new("prometheus");
         prometheus.arg(format!("--config.file={}", file.display()));
         prometheus.arg(format!("--web.listen-address=127.0.0.1:{port}"));

@@ -5,6 +5,7 @@ use crate::support::fixtures::inputs::{recipe_copy, secret};
 use crate::support::nodes::containers::output;
 use crate::support::program::json_output::message;
 use crate::support::servers::debian_archive::now;
+use crate::support::servers::port::free_port;
 use crate::support::{etcd_binaries, imgbuild, repository, run, scratch};
 use imgbuild_base::{Epoch, Kind};
 use imgbuild_cluster::{Composer, RecipeFiles};
@@ -12,7 +13,6 @@ use imgbuild_operate::addresses::MemberAddress;
 use imgbuild_operate::api::{Credentials, Endpoint, EtcdClient};
 use imgbuild_recipe::Recipe;
 use serde_json::Value;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -76,8 +76,7 @@ impl Cluster {
         let mut names: Vec<String> = nodes.iter().map(|node| node.name.to_string()).collect();
         names.push("more".to_owned());
         let members = names.into_iter().map(|name| {
-            let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-            let [client, peer] = sockets.map(|socket| socket.local_addr().unwrap().port());
+            let (client, peer) = (free_port(), free_port());
             Member {
                 name,
                 client,

@@ -1,8 +1,8 @@
 //! Servers that can host a build cache.
 
 use crate::support::deadline::Deadline;
+use crate::support::servers::port::free_port;
 use crate::support::tools::conda;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -52,12 +52,6 @@ pub fn nginx_with(dir: &Path, settings: &str) -> (Service, String) {
     let service = Service(server.expect("nginx is installed"));
     wait_for(port);
     (service, format!("http://127.0.0.1:{port}/cache"))
-}
-
-/// Returns an unused local port.
-pub fn free_port() -> u16 {
-    let port = TcpListener::bind("127.0.0.1:0").unwrap();
-    port.local_addr().unwrap().port()
 }
 
 /// Waits until `port` accepts connections.

@@ -9,5 +9,6 @@ pub mod http;
 pub mod internet;
 pub mod minio;
 pub mod object_storage;
+pub mod port;
 pub mod snapshot;
 pub mod wire;

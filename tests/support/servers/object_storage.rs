@@ -2,7 +2,8 @@
 
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::shared_cache::Team;
-use crate::support::servers::cache_storage::{KEY, Service, free_port, open_storage, wait_for};
+use crate::support::servers::cache_storage::{KEY, Service, open_storage, wait_for};
+use crate::support::servers::port::free_port;
 use crate::support::tools::pypi;
 use crate::support::{must, scratch};
 use std::path::{Path, PathBuf};

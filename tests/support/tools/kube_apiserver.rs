@@ -1,10 +1,10 @@
 //! A Kubernetes API server that stores its data in a cluster, using the cluster's admin bundle.
 
 use crate::support::deadline::Deadline;
+use crate::support::servers::port::free_port;
 use crate::support::tools::conda;
 use crate::support::tools::kubernetes::ALL;
 use crate::support::{run, scratch, tool};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -37,9 +37,7 @@ impl ApiServer {
         );
         fs_err::write(dir.path().join("tokens"), "token,admin,1,system:masters\n").unwrap();
         copy(admin, dir.path());
-        let free = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = free.local_addr().unwrap().port();
-        drop(free);
+        let port = free_port();
         Self {
             child: spawn(&inside, dir.path(), etcd, port),
             inside,

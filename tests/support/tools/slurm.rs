@@ -1,8 +1,8 @@
 //! Runs Debian's Slurm locally, with a controller and two nodes on loopback and no accounting.
 
 use crate::support::deadline::Deadline;
+use crate::support::servers::port::free_port;
 use crate::support::{must, scratch, tool};
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -49,11 +49,7 @@ impl Slurm {
         let host = host.trim().split('.').next().unwrap();
         let user = tool("id", &["-un"]);
         let user = user.trim();
-        // Bind all ports at once so that they are distinct.
-        let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [controller, first, second] = ports
-            .each_ref()
-            .map(|port| port.local_addr().unwrap().port());
+        let [controller, first, second] = [(); 3].map(|()| free_port());
         format!(
             "ClusterName=test\n\
              SlurmctldHost={host}(127.0.0.1)\n\

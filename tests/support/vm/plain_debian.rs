@@ -2,10 +2,10 @@
 //! imgbuild.
 
 use crate::support::fixtures::inputs::{object, packages};
+use crate::support::servers::port::free_port;
 use crate::support::{must, repository, run, shared_store};
 use imgbuild_base::Arch;
 use imgbuild_lab::accel::Accelerator;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -95,10 +95,7 @@ impl Plain {
                 .arg(repository().join(shell))
                 .args([NAME, MACHINE_ID, address]),
         );
-        let port = {
-            let free = TcpListener::bind("127.0.0.1:0").unwrap();
-            free.local_addr().unwrap().port()
-        };
+        let port = free_port();
         let (host, _) = address.split_once('/').unwrap();
         let child = Command::new("qemu-system-x86_64")
             .current_dir(dir)

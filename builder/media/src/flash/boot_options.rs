@@ -53,8 +53,8 @@ pub(super) fn is_var_elsewhere<'a>(texts: impl IntoIterator<Item = &'a [u8]>) ->
     let lines = texts.into_iter().flat_map(list_lines);
     let text = Vec::from_iter(lines).join(" ");
     let words = text.split_ascii_whitespace();
-    let places = words.filter_map(|word| word.strip_prefix("imgbuild.state="));
-    places.last().is_some_and(|place| place != "same-disk")
+    let mut places = words.filter_map(|word| word.strip_prefix("imgbuild.state="));
+    places.next_back().is_some_and(|place| place != "same-disk")
 }
 
 /// Like `read_option_file` in overlays/initramfs/init.

@@ -2,7 +2,7 @@
 
 use super::build::{NO_FLAGS, WORKER, add_worker, build, program, recipe_with};
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key};
-use crate::support::servers::cache_storage::free_port;
+use crate::support::servers::port::free_port;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::qemu::ChangedQemu;

@@ -52,10 +52,12 @@ fn option_file_is_read_as_editors_save_it() {
         machine.node.edit_boot(&format!("{printf} >imgbuild.txt"));
         machine.run(&show).unwrap()
     };
+    let letters = "imgbuild.state=memory\rimgbuild.wait=9\rimgbuild.shell".bytes();
+    let utf16 = String::from_iter(letters.map(|letter| format!(r"\{letter:03o}\000")));
     for printf in [
         r"printf 'imgbuild.state=memory\r\nimgbuild.wait=9 imgbuild.shell'",
         r"printf '\357\273\277imgbuild.state = memory\n\timgbuild.wait\t=9\nimgbuild.shell # why\n'",
-        r"{ printf '\377\376'; printf 'imgbuild.state=memory\rimgbuild.wait=9\rimgbuild.shell' | sed 's/./&\x00/g'; }",
+        &format!(r"printf '\377\376{utf16}'"),
     ] {
         assert_eq!(read(printf), "<memory 9 yes>\n", "{printf}");
     }
