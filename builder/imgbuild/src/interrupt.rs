@@ -54,6 +54,7 @@ pub(crate) fn is_pending() -> bool {
 /// Runs a program and passes interrupts on to it, so that no tunnel or watch outlives a `kill` of this process.
 pub(crate) fn run_until_interrupted(command: &mut Command) -> io::Result<Output> {
     defer_interrupts();
+    imgbuild_operate::process::die_with_parent(command);
     let child = command.spawn()?;
     let pid = Pid::from_child(&child);
     let (sender, ended) = channel();

@@ -51,8 +51,9 @@ impl Drop for ChildProcess {
     }
 }
 
+/// Makes the kernel kill the command's process when the thread that starts it ends.
 #[allow(unsafe_code)]
-fn die_with_parent(command: &mut Command) {
+pub fn die_with_parent(command: &mut Command) {
     let parent = std::process::id();
     // SAFETY: between fork and exec only prctl, getppid and _exit run, all of which are
     // async-signal-safe; nothing is allocated and no lock is taken.
