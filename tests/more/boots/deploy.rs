@@ -31,7 +31,7 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     );
 
     // Under Secure Boot, deploy new kernel arguments and an etcd that never starts. The node
-    // reports the failure and, as it is never confirmed as healthy, rolls back automatically.
+    // is never confirmed as healthy, so it rolls back automatically.
     let broken = "\n[[unit]]\nname = \"etcd.service\"\ndrop_in = \"broken\"\ncontent = \"\"\"\n\
                   [Service]\nExecStart=\nExecStart=/usr/bin/systemctl --nonsense\n\"\"\"\n\
                   [kernel]\nargs = [\"probe=broken\"]\n";
@@ -42,16 +42,8 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
         &error,
         &["cannot accept writes while etcd-0 restarts", "--yes"],
     );
-    std::thread::scope(|scope| {
-        let deploying =
-            scope.spawn(|| must_fail(deploy().args(["--yes", "--rollback-after", "240"]), 9));
-        cluster.wait("etcd-0 says why etcd does not start", 600, |nodes| {
-            let state = &nodes[NODE].state;
-            state.starts_with("etcd does not start") && state.contains("'--nonsense'")
-        });
-        let error = deploying.join().unwrap();
-        assert_says(&error, &["etcd-0 rolled back to generation 0"]);
-    });
+    let error = must_fail(deploy().args(["--yes", "--rollback-after", "240"]), 9);
+    assert_says(&error, &["etcd-0 rolled back to generation 0"]);
     cluster.wait_healthy(&[NODE], 300);
     fs_err::write(&recipe, &text).unwrap();
 
@@ -59,5 +51,17 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     live_changes::assert_applied(&recipe, &mut deploy(), |script| console.run(script));
     let kept = cluster.get(NODE, "kept");
     assert_eq!(kept.as_deref(), Some("through everything"));
+
+    // Not during the trial above: on a busy host, that ends before etcd has failed often enough.
+    console.run(
+        "mkdir -p /run/systemd/system/etcd.service.d && \
+         printf '[Service]\\nExecStart=\\nExecStart=/usr/bin/systemctl --nonsense\\n' \
+         >/run/systemd/system/etcd.service.d/broken.conf && \
+         systemctl daemon-reload && systemctl --no-block restart etcd",
+    );
+    cluster.wait("etcd-0 says why etcd does not start", 600, |nodes| {
+        let state = &nodes[NODE].state;
+        state.starts_with("etcd does not start") && state.contains("'--nonsense'")
+    });
     cluster.quit();
 }
