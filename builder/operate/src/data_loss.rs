@@ -2,8 +2,11 @@
 
 use crate::node::{DataInRam, NodeError, ProblemKind, RemoteNode, query_each};
 use imgbuild_base::{AnyError, Events, Failure, TreePath, Untrusted, quoted};
+use imgbuild_engine::images::layer_contents;
+use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::can_persist;
 use std::fmt::Write as _;
+use std::path::Path;
 
 const MAX_LISTED: usize = 8;
 /// The first version of the agent's protocol with the actions `carry` and `set-aside`.
@@ -24,6 +27,8 @@ pub(crate) struct PlannedReboot<'a> {
     pub(crate) protocol: u32,
     /// The directories that persist after it. Empty if it brings no new ones.
     pub(crate) persistent: Vec<String>,
+    /// The system that it boots, if that is a new build.
+    pub(crate) system: Option<&'a NodeSystem>,
     pub(crate) is_rollback: bool,
 }
 
@@ -151,7 +156,7 @@ impl DataGuard<'_> {
                 .iter()
                 .filter(|dir| Some(*dir) != searched);
             let ignored: Vec<String> = others.chain(self.disposable).cloned().collect();
-            reboot.node.find_data_in_ram(&ignored)
+            reboot.find_lost_data(&ignored)
         };
         if let Some((finding, remedy)) = describe_data(name, &find(None)?) {
             return Ok(Some(Loss { finding, remedy }));
@@ -179,6 +184,23 @@ impl DataGuard<'_> {
 }
 
 impl PlannedReboot<'_> {
+    /// Returns the data in RAM, without the files that the new system has with the same content.
+    fn find_lost_data(&self, ignored: &[String]) -> Result<Vec<DataInRam>, NodeError> {
+        let found = self.node.find_data_in_ram(ignored)?;
+        let (Some(system), false) = (self.system, found.is_empty()) else {
+            return Ok(found);
+        };
+        let is_found = |path: &TreePath| {
+            let path = Path::new("/").join(path.as_str());
+            found.iter().any(|data| path.starts_with(&data.path))
+        };
+        let next = layer_contents::file_digests(system, is_found);
+        if next.is_empty() {
+            return Ok(found);
+        }
+        self.node.find_data_in_ram_except(ignored, &next)
+    }
+
     fn find_need(&self) -> Need {
         if self.is_rollback {
             return Need::Recovery;

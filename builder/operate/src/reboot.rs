@@ -128,6 +128,7 @@ impl Reboot<'_> {
             node: self.node,
             protocol: self.state.protocol,
             persistent: Vec::new(),
+            system: None,
             is_rollback: false,
         })
     }

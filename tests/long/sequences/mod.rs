@@ -6,3 +6,4 @@ mod late;
 mod pending;
 mod random;
 mod undeployed;
+mod undoing;

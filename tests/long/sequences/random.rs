@@ -22,7 +22,7 @@ fn derive_seeds() -> String {
     format!("{first}..{}", first + 30)
 }
 
-fn parse_seeds(text: &str) -> Range<u64> {
+pub(super) fn parse_seeds(text: &str) -> Range<u64> {
     let parse = |number: &str| number.parse::<u64>().unwrap();
     match text.split_once("..") {
         Some((first, end)) => parse(first)..parse(end),

@@ -64,6 +64,7 @@ mod restore;
 mod revocations;
 mod rights;
 mod rollout;
+mod same_files;
 mod scheduled_snapshots;
 mod second_deploy;
 mod secret_encrypted;

@@ -149,13 +149,14 @@ impl NodePlan<'_> {
 
     /// Returns `None` if the node does not reboot.
     fn reboot(&self) -> Option<PlannedReboot<'_>> {
+        let system = self.source.system().filter(|_| self.installs_build());
         (self.changes.effect == DeployEffect::Restart).then(|| PlannedReboot {
             node: self.node,
             protocol: self.state.protocol,
-            persistent: match self.source {
-                DeploySource::Built(system) => list_persistent_directories(&system.own),
-                DeploySource::Renewed(..) | DeploySource::Before(_) => Vec::new(),
-            },
+            persistent: system
+                .map(|system| list_persistent_directories(&system.own))
+                .unwrap_or_default(),
+            system,
             is_rollback: matches!(self.source, DeploySource::Before(_)),
         })
     }

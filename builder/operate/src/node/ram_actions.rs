@@ -1,12 +1,23 @@
 //! The agent's actions for data in RAM.
 
 use super::{DataInRam, NodeError, RemoteNode};
-use imgbuild_base::Untrusted;
+use imgbuild_base::{Digest, TreePath, Untrusted};
+use std::collections::BTreeMap;
 
 impl RemoteNode<'_> {
     /// Returns the files that a reboot would lose. It needs an earlier query, which finds the user name.
     pub fn find_data_in_ram(&self, disposable: &[String]) -> Result<Vec<DataInRam>, NodeError> {
         Ok(self.search_ram(disposable)?.0)
+    }
+
+    /// Like [`Self::find_data_in_ram`], but leaves out the files that have the content in `next`.
+    pub(crate) fn find_data_in_ram_except(
+        &self,
+        disposable: &[String],
+        next: &BTreeMap<TreePath, Digest>,
+    ) -> Result<Vec<DataInRam>, NodeError> {
+        let files = next.iter().map(|(path, sum)| format!("{sum}  ./{path}"));
+        self.find_data_in_ram(&Vec::from_iter(disposable.iter().cloned().chain(files)))
     }
 
     /// Like [`Self::find_data_in_ram`], and also returns the paths that an automatic update waits for.

@@ -24,7 +24,7 @@ pub(crate) fn layer(files: &[(&str, &'static str)]) -> Tree {
     tree
 }
 
-fn squash(tree: &Tree) -> Vec<u8> {
+pub(super) fn squash(tree: &Tree) -> Vec<u8> {
     let mut image = Cursor::new(Vec::new());
     squashfs::write(tree, &SquashOptions::new(Epoch::ZERO), &mut image).unwrap();
     image.into_inner()

@@ -1,9 +1,10 @@
 //! The update script with the real agent, and with stand-ins for etcd and the web server.
 
 use super::machine::{Machine, Release};
+use super::switch::{layer, squash};
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::nodes::sandbox::{AGENT, Sandbox};
-use imgbuild_base::Digest;
+use imgbuild_base::{Body, Digest};
 
 /// With a window of no length, the script gives up instead of waiting.
 pub(crate) const LOOK: &str = "/usr/local/lib/imgbuild/update look 0";
@@ -83,6 +84,26 @@ fn data_in_ram_holds_the_update_until_it_is_disposable() {
     assert_eq!(report(), "holds-update /opt/app\n");
     node.write("/usr/lib/imgbuild/disposable", "/opt/a*\n");
     assert_eq!(report(), "");
+    assert_says(&node.sh(LOOK), &["restarting into"]);
+}
+
+#[test]
+fn file_that_the_release_has_too_does_not_hold_it() {
+    let node = node();
+    let shared = layer(&[("etc/app.conf", "released")]);
+    let mut system = Machine::Uefi.system(0, 1);
+    system.layers[0].body = Body::new(squash(&shared));
+    let path = format!("/web/files/{}", system.layers[0].body.digest());
+    fs_err::write(node.path(&path), system.layers[0].body.bytes()).unwrap();
+    node.write("/web/nodes/a", &Release::of(&system).list);
+    node.sh("cd /web; sha256sum nodes/a >SHA256SUMS");
+    // The other layers of this node are only names.
+    node.sh("cp /usr/bin/mount /opt/mount");
+    node.stub("mount", r#"/opt/mount "$@" || [ "$2" = squashfs ]"#);
+
+    node.write("/run/initramfs/changes/upper/etc/app.conf", "by hand");
+    assert_does_not_restart(&node, "would lose data in RAM: /etc/app.conf");
+    node.write("/run/initramfs/changes/upper/etc/app.conf", "released");
     assert_says(&node.sh(LOOK), &["restarting into"]);
 }
 

@@ -62,9 +62,9 @@ impl Past {
         assert_eq!(hashes.len(), 1, "the members' data differs");
     }
 
+    /// A member applies its list after it has become healthy.
     #[track_caller]
-    pub fn assert_users(&self, users: Users) {
-        // A member applies its list after it has become healthy.
+    pub fn await_users(&self) {
         for node in self.members {
             let script = "systemctl show --value --property=ActiveState etcd-users.service";
             eventually("the member's users", || {
@@ -72,6 +72,11 @@ impl Past {
                 (state.trim() == "inactive").then_some(()).ok_or(state)
             });
         }
+    }
+
+    #[track_caller]
+    pub fn assert_users(&self, users: Users) {
+        self.await_users();
         let has_manual = users == Users::Unchanged;
         let mut expected = vec!["app", "billing", "manual", "root"];
         expected.retain(|name| has_manual || *name != "manual");
