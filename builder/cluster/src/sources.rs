@@ -46,9 +46,19 @@ impl RecipeFiles {
         self.files.insert(path, Body::new(bytes));
     }
 
-    /// Adds an empty directory, or empties an existing one.
-    pub fn clear_tree(&mut self, path: SourcePath) {
-        self.trees.insert(path, Vec::new());
+    /// Returns the files, without those in directories.
+    pub fn iter(&self) -> impl Iterator<Item = (&SourcePath, &Bytes)> {
+        self.files.iter().map(|(path, body)| (path, body.bytes()))
+    }
+
+    /// Returns the path of everything in the directories, relative to the recipe.
+    pub fn list_tree_entries(&self) -> impl Iterator<Item = String> {
+        self.trees.iter().flat_map(|(tree, entries)| {
+            entries.iter().map(move |entry| match &entry.path {
+                Some(inner) => format!("{tree}/{inner}"),
+                None => tree.to_string(),
+            })
+        })
     }
 
     /// Renders each template only once for each node. From now on, the files must be used with a

@@ -84,6 +84,17 @@ impl LocalModule {
         Ok(module)
     }
 
+    /// Returns the directories, relative to `dir`, with which the go.mod there replaces modules.
+    pub fn list_replacements(dir: &Path) -> Vec<String> {
+        let text = input::read_to_string(dir.join("go.mod")).unwrap_or_default();
+        let replacements = GoMod::parse(&text).replace.into_iter();
+        let directories = replacements.filter_map(|replacement| match replacement.target {
+            ReplacementTarget::Directory(target) => Some(target),
+            _ => None,
+        });
+        directories.collect()
+    }
+
     /// Returns the module path.
     pub fn path(&self) -> &str {
         &self.go_mod.module

@@ -58,7 +58,7 @@ mod write;
 
 pub use artifact_mistake::ArtifactProblem;
 pub use error::{RecipeError, RecipeErrors, RelatedLocation, closest_match};
-pub use find::relations::find_base_files;
+pub use find::relations::{find_base_files, list_references};
 pub use find::source::{RecipeOrigin, RecipeSource};
 pub use find::{
     FindRecipeError, ambiguity_warning, builtin, duplicate_cluster_warnings, find, foreign, list,

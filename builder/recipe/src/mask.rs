@@ -1,7 +1,7 @@
 //! Masks a recipe's secrets in output that may end up in terminals, logs and bug reports.
 
 use crate::resolved::{ArtifactSource, Download, Recipe};
-use crate::values::{DebconfQuestion, FileMode, HIDDEN, suggests_secret};
+use crate::values::{DebconfQuestion, FileMode, HIDDEN, Var, suggests_secret};
 use imgbuild_base::credentials;
 use std::fmt::Display;
 use std::str::FromStr;
@@ -118,6 +118,14 @@ impl Recipe {
             ArtifactSource::Download(download) => Some(download),
             ArtifactSource::Program(_) | ArtifactSource::ContainerImage(_) => None,
         })
+    }
+
+    /// Replaces each value in the variables of the cluster and its nodes for which `replacement` returns one.
+    pub fn replace_vars(&mut self, replacement: &dyn Fn(&Var) -> Option<Var>) {
+        let of_nodes = self.nodes.iter_mut().map(|node| &mut node.system.vars);
+        for vars in of_nodes.chain([&mut self.vars]) {
+            vars.replace(replacement);
+        }
     }
 
     /// Masks URL credentials, debconf passwords, and variables that look like passwords. Password

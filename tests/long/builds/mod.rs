@@ -5,6 +5,7 @@ mod bad_connection;
 mod cache;
 mod compiled;
 mod debian_server;
+mod diff;
 mod etcd_releases;
 mod etcdctl;
 mod install;

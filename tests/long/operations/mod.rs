@@ -10,6 +10,7 @@ mod drills;
 mod encrypted_snapshots;
 mod expiry;
 mod first_year;
+mod forecast;
 mod founding;
 mod growth;
 mod last_disk;

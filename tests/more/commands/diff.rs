@@ -1,19 +1,17 @@
 //! `diff`, and the other commands that explain a recipe without its secret.
 
-use crate::support::fixtures::inputs::{assert_says, files_below, replace_in, sha256, small_copy};
+use crate::support::fixtures::checkout::{Checkout, RECIPE};
+use crate::support::fixtures::inputs::{assert_says, files_below, recipe_copy, replace_in, sha256};
 use crate::support::program::json_output::message;
 use crate::support::{imgbuild, must, must_fail, run, scratch, unsquash};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-const RECIPE: &str = "debian-3node.toml";
 
 const SERVICE: &str = r#"
 [[file]]
@@ -34,61 +32,6 @@ read_write = ["/app/*"]
 name = "kube-apiserver-etcd-client"
 roles = ["app"]
 "#;
-
-/// A git repository with a recipe.
-struct Checkout(tempfile::TempDir);
-
-impl Checkout {
-    /// Commits the recipe with `more` at its end, and with these files.
-    fn new(more: &str, files: &[(&str, &str)]) -> Self {
-        let checkout = Self(scratch());
-        small_copy(checkout.0.path(), "debian-3node");
-        fs_err::write(checkout.path(".gitignore"), "*.secret\n*.private\nout*\n").unwrap();
-        checkout.append(more);
-        for (name, text) in files {
-            fs_err::write(checkout.path(name), text).unwrap();
-        }
-        checkout.sh("git init -q");
-        checkout.commit();
-        checkout
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
-    }
-
-    #[track_caller]
-    fn sh(&self, script: &str) -> String {
-        must(Command::new("sh").current_dir(&self.0).args(["-c", script]))
-    }
-
-    fn commit(&self) {
-        self.sh("git add . && git -c user.name=test -c user.email=test@example.org commit -qm next --allow-empty");
-    }
-
-    fn append(&self, more: &str) {
-        let text = fs_err::read_to_string(self.path(RECIPE)).unwrap();
-        fs_err::write(self.path(RECIPE), text + more).unwrap();
-    }
-
-    #[track_caller]
-    fn edit(&self, old: &str, new: &str) {
-        replace_in(&self.path(RECIPE), old, new);
-    }
-
-    /// Returns `imgbuild COMMAND RECIPE WORDS...`.
-    fn imgbuild(&self, line: &str) -> Command {
-        let (mut command, mut words) = (imgbuild(), line.split(' '));
-        command.current_dir(&self.0).args(words.next());
-        command.arg(RECIPE).args(words);
-        command
-    }
-
-    #[track_caller]
-    fn diff_json(&self) -> Value {
-        message(&must(&mut self.imgbuild("diff --json")))["data"].clone()
-    }
-}
 
 #[test]
 fn shows_lines_and_effects_once_for_all_nodes_without_the_secret() {
@@ -151,6 +94,74 @@ fn reissued_certificates_take_one_line_but_names_roles_and_cas_stand_out() {
         &must(&mut checkout.imgbuild("diff")),
         &["! the owner's CA differs"],
     );
+}
+
+#[test]
+fn changes_on_no_node_are_differences() {
+    let checkout = Checkout::new(SERVICE, &[("word.j2", "word = {{ secret.word }}\n")]);
+    for (sections, says) in [
+        (
+            "[[pki.client]]\nname = 'tool'\ncommon_name = 'root'\n",
+            "! adds the certificate tool.crt, for CN=root",
+        ),
+        (
+            "key = 'rsa-4096'\n",
+            "! the client tool gets a key of the type rsa-4096",
+        ),
+        (
+            "[[secret]]\nname = 'word'\n[[admin.file]]\npath = 'word'\ntemplate = 'word.j2'\n",
+            "+word = <hidden:secret.word>",
+        ),
+    ] {
+        checkout.append(sections);
+        assert_says(
+            &must(&mut checkout.imgbuild("diff")),
+            &["changes in admin/:", says],
+        );
+        must_fail(&mut checkout.imgbuild("diff --exit-code"), 8);
+        checkout.commit();
+    }
+    checkout.edit("[image]\n", "[image]\nsize = '2G'\n");
+    checkout.edit("restart = [\"app.service\"]", "restart = []");
+    let says = [
+        "image.size changes",
+        "etc/app.conf restarts different units",
+    ];
+    assert_says(&must(&mut checkout.imgbuild("diff")), &says);
+}
+
+#[test]
+fn forecast_names_the_obstacle_and_its_flag() {
+    let checkout = Checkout::new("", &[]);
+    let recipe = recipe_copy(checkout.0.path(), "pi-2node");
+    checkout.commit();
+    let diff = |options: &str| checkout.sh(&format!("imgbuild diff pi-2node.toml {options}"));
+    replace_in(
+        &recipe,
+        "[image]\n",
+        "[kernel]\nargs = ['probe=1']\n[image]\n",
+    );
+    let text = diff("");
+    assert_eq!(
+        text.matches("! needs --allow-kernel-change").count(),
+        1,
+        "{text}"
+    );
+    let json = message(&diff("--json"));
+    let flag = &json["data"]["nodes"][1]["obstacles"][0]["flag"];
+    assert_eq!(flag, "--allow-kernel-change");
+
+    replace_in(
+        &recipe,
+        "[image]\n",
+        "[image]\nconfig_txt = ['gpu_mem=32']\n",
+    );
+    let text = diff("");
+    assert_says(
+        &text,
+        &["! is refused: `image.config_txt`", "flash --keep-state"],
+    );
+    assert!(!text.contains("reboots"), "{text}");
 }
 
 #[test]

@@ -19,6 +19,8 @@ mod damage;
 mod data_disks;
 mod diagnosis;
 mod diff;
+mod diff_git;
+mod diff_privacy;
 mod downloads;
 mod etcd_options;
 mod etcd_series;

@@ -4,7 +4,7 @@ use super::Composer;
 use crate::layer::LayerTree;
 use crate::render::context::Scope;
 use crate::render::credentials::SecretRef;
-use crate::{ComposeNodeError, admin};
+use crate::{ComposeNodeError, ContentResolver, admin};
 use imgbuild_base::Tree;
 use imgbuild_pki::Issued;
 
@@ -27,16 +27,26 @@ impl Composer<'_> {
     /// # Errors
     /// Fails like [`Composer::build_node_layer`].
     pub fn admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
-        let mut layer = LayerTree::new(self.issuance.from);
         let issuing = self.client_issue_context();
-        admin::add(&mut layer, self.recipe, &issuing, &|node| {
-            self.ssh_port(node)
-        })?;
         let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &issuing);
-        let contents = self
-            .masked_contents(Scope::Admin)
-            .with_revealed_secrets(&reveal);
-        admin::add_files(&mut layer, self.recipe, &contents)?;
+        let contents = self.masked_contents(Scope::Admin);
+        self.compose_bundle(&contents.with_revealed_secrets(&reveal))
+    }
+
+    /// Like [`Self::admin_bundle`], with placeholders for the secrets in the recipe's files.
+    pub fn masked_admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
+        self.compose_bundle(&self.masked_contents(Scope::Admin))
+    }
+
+    fn compose_bundle(&self, contents: &ContentResolver<'_>) -> Result<Tree, ComposeNodeError> {
+        let mut layer = LayerTree::new(self.issuance.from);
+        admin::add(
+            &mut layer,
+            self.recipe,
+            &self.client_issue_context(),
+            &|node| self.ssh_port(node),
+        )?;
+        admin::add_files(&mut layer, self.recipe, contents)?;
         Ok(layer.into_tree())
     }
 

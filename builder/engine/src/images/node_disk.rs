@@ -57,6 +57,35 @@ pub struct NodeSystem {
     pub groups: IdTable,
 }
 
+impl NodeSystem {
+    /// `layer` is the node layer, whose content is `own`.
+    pub(crate) fn new(
+        node: &Node,
+        shared: &SharedDisk,
+        own: Tree,
+        layer: LayerFile,
+    ) -> Result<Self, StepError> {
+        let content = shared.content()?;
+        // A layer defines either all users or none.
+        let mut users = shared.users().clone();
+        users.extend(imgbuild_cluster::read_users(&own));
+        Ok(Self {
+            node: node.name.clone(),
+            boot: content.boot.clone(),
+            boot_keys: shared.boot_keys.clone(),
+            encrypt: node.image.encrypt,
+            layers: content.layers.iter().cloned().chain([layer]).collect(),
+            settings: match node.member() {
+                Some(member) => config::startup_files(member.etcd).collect(),
+                None => BTreeSet::new(),
+            },
+            groups: shared.ids().overlaid(&AccountIds::of(&own)).groups,
+            users,
+            own,
+        })
+    }
+}
+
 impl<'a> NodeDisk<'a> {
     /// Composes the node layer. The rest of the disk is not read yet.
     pub(super) fn new(
@@ -156,31 +185,12 @@ impl<'a> NodeDisk<'a> {
     /// # Errors
     /// Fails if the content cannot be read.
     pub fn system(&self) -> Result<NodeSystem, StepError> {
-        let content = self.shared.content()?;
-        let layers = content.layers.iter().chain([self.layer()?]);
-        Ok(NodeSystem {
-            node: self.node.name.clone(),
-            boot: content.boot.clone(),
-            boot_keys: self.shared.boot_keys.clone(),
-            encrypt: self.node.image.encrypt,
-            layers: layers.cloned().collect(),
-            own: self.tree.clone(),
-            settings: match self.node.member() {
-                Some(member) => config::startup_files(member.etcd).collect(),
-                None => BTreeSet::new(),
-            },
-            groups: self
-                .shared
-                .ids()
-                .overlaid(&AccountIds::of(&self.tree))
-                .groups,
-            users: {
-                // A layer defines either all users or none.
-                let mut users = self.shared.users().clone();
-                users.extend(imgbuild_cluster::read_users(&self.tree));
-                users
-            },
-        })
+        NodeSystem::new(
+            self.node,
+            &self.shared,
+            self.tree.clone(),
+            self.layer()?.clone(),
+        )
     }
 
     /// Returns the key of this disk's file in `format`. `version` distinguishes revisions of the

@@ -32,17 +32,28 @@ pub enum PrivateFile<'a> {
     Directory(&'a Path),
 }
 
+impl<'a> PrivateFile<'a> {
+    pub(crate) const fn path(self) -> &'a Path {
+        let (Self::File(path) | Self::NewSecret(path) | Self::Directory(path)) = self;
+        path
+    }
+}
+
 /// Whether the file is in a checkout that ignores it.
-pub(crate) fn is_ignored_by_git(path: &Path) -> bool {
-    let place = CheckoutPath::find(PrivateFile::File(path));
-    place.is_some_and(|place| place.git.is_some() && place.is_ignored())
+pub(crate) fn is_ignored_by_git(file: PrivateFile<'_>) -> bool {
+    CheckoutPath::find(file).is_some_and(|place| place.git.is_some() && place.is_ignored())
+}
+
+/// Returns the root of the checkout or submodule that contains a file.
+pub(crate) fn find_checkout(file: &Path) -> Option<PathBuf> {
+    let place = CheckoutPath::find(PrivateFile::File(file))?;
+    place.git.map(|_| place.top)
 }
 
 /// Makes git ignore `private`. In a checkout, reports the change, or on failure the line to add
 /// manually.
 pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
-    let (PrivateFile::File(given) | PrivateFile::NewSecret(given) | PrivateFile::Directory(given)) =
-        private;
+    let given = private.path();
     let Some(place) = CheckoutPath::find(private) else {
         return;
     };

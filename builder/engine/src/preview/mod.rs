@@ -4,79 +4,119 @@
 //! [`stand_ins`], and may only be shown through [`MaskedLayer`], which also hides the secrets that a
 //! recipe itself may contain.
 
+mod export;
+mod git;
+pub mod history;
+mod keys;
 mod masking;
+mod private;
 pub mod revision;
 mod stand_ins;
 
+pub use keys::RecipeKeys;
 pub use masking::{HIDDEN, MaskedLayer};
 pub use stand_ins::list_unreadable;
 
 use crate::graph::StepView;
 use crate::images::assembly::Assembly;
+use crate::images::layout::LayerFile;
+use crate::images::node_disk::NodeSystem;
 use crate::images::node_layer::NodeLayerError;
 use crate::images::shared_disk::SharedDisk;
-use crate::project::Project;
 use crate::project::request::BuildRequest;
 use crate::resources::ResourceOptions;
 use crate::steps::squash::LAYER;
 use imgbuild_base::{AnyError, Digest, Events, NodeName, Tree};
+use imgbuild_cluster::Composer;
+use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
+use private::PrivateSources;
+use revision::RecipeState;
 use stand_ins::StandIns;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+#[derive(Clone, Copy, Debug)]
+pub struct PreviewOptions<'a> {
+    /// The inputs that count as empty: see [`list_unreadable`].
+    pub skipped: &'a BTreeSet<String>,
+    /// Those of the state that this one is compared with, if that exists already.
+    pub other_keys: Option<&'a RecipeKeys>,
+    pub resources: &'a ResourceOptions,
+    pub events: &'a Events,
+}
+
+/// The made-up secret of all previews.
+pub fn stand_in_secret() -> ClusterSecret {
+    stand_ins::secret(0)
+}
 
 /// A recipe with stand-ins for its secrets.
 #[derive(Debug)]
 pub struct PreviewRequest {
     pub request: BuildRequest,
+    pub keys: RecipeKeys,
     stand_ins: StandIns,
+    private: PrivateSources,
 }
 
 impl PreviewRequest {
-    /// Reads a recipe's files, except for those in `skipped`: see [`list_unreadable`].
-    pub fn new(
-        project: Project,
-        skipped: &BTreeSet<String>,
-        resources: &ResourceOptions,
-        events: Events,
-    ) -> Result<Self, AnyError> {
-        let request = BuildRequest::without_secrets(project, resources, events)?;
-        Self::with_stand_ins(request, skipped)
+    pub fn new(mut state: RecipeState, options: PreviewOptions<'_>) -> Result<Self, AnyError> {
+        state.project.skipped.clone_from(options.skipped);
+        let (project, events) = (state.project.clone(), options.events.clone());
+        let request = BuildRequest::without_secrets(project, options.resources, events)?;
+        Self::with_stand_ins(request, &state, options)
     }
 
     /// Like [`Self::new`], for a recipe that does not match its lock. See [`Preview::with_node_layers_of`].
     pub fn for_node_layers(
-        project: Project,
-        skipped: &BTreeSet<String>,
-        resources: &ResourceOptions,
-        events: Events,
+        mut state: RecipeState,
+        options: PreviewOptions<'_>,
     ) -> Result<Self, AnyError> {
+        state.project.skipped.clone_from(options.skipped);
+        let (project, events) = (state.project.clone(), options.events.clone());
         let lock = project.existing_lock()?;
-        let request = BuildRequest::without_inputs(project, lock, resources, events)?;
-        Self::with_stand_ins(request, skipped)
+        let request = BuildRequest::without_inputs(project, lock, options.resources, events)?;
+        Self::with_stand_ins(request, &state, options)
     }
 
     fn with_stand_ins(
         mut request: BuildRequest,
-        skipped: &BTreeSet<String>,
+        state: &RecipeState,
+        options: PreviewOptions<'_>,
     ) -> Result<Self, AnyError> {
-        let stand_ins = StandIns::new(&request.project, skipped);
-        let sources = stand_ins::read_sources(&request.project, skipped)?;
-        stand_ins::replace_keys(&mut request.project.recipe);
+        let (sources, private) = stand_ins::read_sources(state)?;
+        let keys = RecipeKeys::of(&request.project, &request.lock)?;
+        keys.replace(&mut request.project.recipe, options.other_keys);
         Ok(Self {
+            stand_ins: StandIns::new(&request.project),
             request: request.with_sources(sources),
-            stand_ins,
+            keys,
+            private,
         })
     }
 
-    /// Identifies the certificate of the owner's CA, if the recipe has one.
-    pub fn own_authority(&self) -> Option<&str> {
-        self.stand_ins.authority.as_deref()
+    fn composer<'a>(&'a self, secret: &'a ClusterSecret) -> Result<Composer<'a>, AnyError> {
+        let request = &self.request;
+        (self.stand_ins).composer(request, &request.project, secret, request.sources())
     }
 
-    /// Returns the types of the recipe's keys. Their stand-ins all have the same.
-    pub fn key_kinds(&self) -> &BTreeSet<String> {
-        &self.stand_ins.key_kinds
+    /// Returns an admin bundle that changes whenever the real one does. It must not be shown.
+    pub fn admin_bundle(&self) -> Result<Tree, AnyError> {
+        let secret = stand_in_secret();
+        let composer = self.composer(&secret)?;
+        // A template may parse a secret, and then fails on its stand-in.
+        let bundle = composer.admin_bundle();
+        Ok(bundle.or_else(|_| composer.masked_admin_bundle())?)
+    }
+
+    pub fn masked_admin_bundle(&self) -> Result<MaskedLayer<'_>, AnyError> {
+        MaskedLayer::of_admin_bundle(self)
+    }
+
+    /// Hides the values from private parts of the recipe in a sentence.
+    pub fn redact(&self, sentence: &str) -> String {
+        self.private.redact(sentence)
     }
 
     /// Returns the versions of a node's packages, etcd, downloads, programs and images, by name.
@@ -136,13 +176,18 @@ impl<'a> Preview<'a> {
         Ok(self.assembly.shared_disk(&node.name)?)
     }
 
-    /// Returns a node layer that changes whenever the real one does. It must not be shown.
-    pub fn node_layer(&self, node: &Node) -> Result<Tree, AnyError> {
-        let request = &self.source.request;
-        let (project, stack) = (&request.project, &self.shared_disk(node)?.stack);
-        let secret = stand_ins::secret(0);
-        let composer =
-            (self.source.stand_ins).composer(request, project, &secret, request.sources())?;
+    /// Returns a system that changes whenever the real one does. It must not be shown, and its node layer is not
+    /// packed.
+    pub fn system(&self, node: &Node) -> Result<NodeSystem, AnyError> {
+        let own = self.node_layer(node)?;
+        let layer = LayerFile::for_node(String::new(), own.digest().as_bytes().to_vec());
+        Ok(NodeSystem::new(node, self.shared_disk(node)?, own, layer)?)
+    }
+
+    fn node_layer(&self, node: &Node) -> Result<Tree, AnyError> {
+        let (project, stack) = (&self.source.request.project, &self.shared_disk(node)?.stack);
+        let secret = stand_in_secret();
+        let composer = self.source.composer(&secret)?;
         match stack.node_layer(project, &composer, node, &|_| None) {
             // A template may parse a secret, and then fails on its stand-in.
             Err(NodeLayerError::Compose(_) | NodeLayerError::RejectedSecret(_))
@@ -155,9 +200,8 @@ impl<'a> Preview<'a> {
     }
 
     /// Returns what may be shown of a node's layer and its public files.
-    pub fn masked_layer(&self, node: &Node) -> Result<MaskedLayer, AnyError> {
-        let stack = &self.shared_disk(node)?.stack;
-        MaskedLayer::compose(&self.source.request, &self.source.stand_ins, stack, node)
+    pub fn masked_layer(&self, node: &Node) -> Result<MaskedLayer<'a>, AnyError> {
+        MaskedLayer::of_node(self.source, &self.shared_disk(node)?.stack, node)
     }
 }
 

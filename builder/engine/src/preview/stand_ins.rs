@@ -2,20 +2,19 @@
 //!
 //! A file with a secret is replaced by its digest, so that a change shows without its content.
 
-use crate::project::Project;
-use crate::project::authority::with_quick_keys;
+use super::private::{self, PrivateSources};
+use super::revision::RecipeState;
+use crate::project::inputs::InputKind;
 use crate::project::request::BuildRequest;
-use imgbuild_base::{AnyError, Digest, KeyKind, input};
+use crate::project::{Project, ProjectError};
+use imgbuild_base::{AnyError, Digest, input};
 use imgbuild_cluster::secrets::SecretFiles;
 use imgbuild_cluster::{Composer, Passphrase, Passphrases, RecipeFiles};
 use imgbuild_pki::{ClusterSecret, SecretValue};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{PassphraseSource, PkiAuthority};
+use imgbuild_recipe::resolved::PassphraseSource;
 use imgbuild_recipe::values::SourcePath;
 use std::collections::BTreeSet;
-
-/// The lifetime of the CA that stands in for the owner's. It outlasts any certificate.
-const AUTHORITY_DAYS: u32 = 50 * 365;
 
 /// Returns one of several made-up cluster secrets.
 pub(super) fn secret(variant: u8) -> ClusterSecret {
@@ -27,23 +26,18 @@ pub(super) struct StandIns {
     /// The digests of the files of brought secrets, by the file's name.
     secrets: Vec<(String, String)>,
     passphrases: Vec<(PassphraseSource, String)>,
-    /// The digest of the owner's CA certificate.
-    pub(super) authority: Option<String>,
-    pub(super) key_kinds: BTreeSet<String>,
 }
 
 impl StandIns {
-    pub(super) fn new(project: &Project, skipped: &BTreeSet<String>) -> Self {
+    pub(super) fn new(project: &Project) -> Self {
         let recipe = &project.recipe;
-        let digest = |file: &str| digest_file(project, file, skipped);
+        let digest = |file: &str| digest_file(project, file);
         let passphrases = list_passphrases(recipe)
             .map(|source| (source.clone(), digest(&name_passphrase(source))));
         Self {
             secrets: (list_secret_files(recipe).map(|file| (file.clone(), digest(&file))))
                 .collect(),
             passphrases: passphrases.collect(),
-            authority: find_authority(recipe).map(digest),
-            key_kinds: list_key_kinds(recipe),
         }
     }
 
@@ -91,7 +85,8 @@ pub(super) fn make_value(from: &[u8]) -> String {
     format!("{:.32}", Digest::of(from).to_string())
 }
 
-fn digest_file(project: &Project, file: &str, skipped: &BTreeSet<String>) -> String {
+fn digest_file(project: &Project, file: &str) -> String {
+    let skipped = &project.skipped;
     let bytes = (!skipped.contains(file)).then(|| input::read(project.resolve_path(file)).ok());
     make_value(&bytes.flatten().unwrap_or_default())
 }
@@ -118,75 +113,49 @@ fn name_passphrase(source: &PassphraseSource) -> String {
     }
 }
 
-fn list_key_kinds(recipe: &Recipe) -> BTreeSet<String> {
-    let leaves = (recipe.nodes.iter().map(|node| node.pki.leaf)).chain(recipe.pki.extra_leaves());
-    leaves.map(|leaf| leaf.key.as_str().to_owned()).collect()
-}
-
-fn find_authority(recipe: &Recipe) -> Option<&str> {
-    match &recipe.pki.authority {
-        PkiAuthority::Own { cert, .. } => Some(cert.as_str()),
-        PkiAuthority::Derived { .. } => None,
-    }
-}
-
 pub(super) fn find_upload_credentials(recipe: &Recipe) -> Option<&SourcePath> {
     Some(&recipe.snapshots.as_ref()?.upload.as_ref()?.credentials)
 }
 
-/// Returns the inputs of node layers that are not there, such as secrets that are not in git.
-pub fn list_unreadable(project: &Project) -> BTreeSet<String> {
-    let recipe = &project.recipe;
-    let systems = || recipe.nodes.iter().map(|node| &node.system);
-    let sources = (systems().flat_map(|system| system.sources()))
-        .chain(systems().flat_map(|system| system.trees()))
-        .chain(find_upload_credentials(recipe));
-    let all = (sources.map(ToString::to_string))
-        .chain(list_secret_files(recipe))
-        .chain(list_passphrases(recipe).map(name_passphrase))
-        .chain(find_authority(recipe).map(str::to_owned));
-    all.filter(|file| fs_err::File::open(project.resolve_path(file)).is_err())
-        .collect()
+/// Returns the inputs that are not there, and that a checkout need not have: secrets, and what git ignores.
+pub fn list_unreadable(state: &RecipeState) -> BTreeSet<String> {
+    let project = &state.project;
+    let is_excused = |(path, kind): &(String, InputKind)| {
+        fs_err::File::open(project.resolve_path(path)).is_err()
+            && match kind {
+                InputKind::Secret => true,
+                InputKind::File | InputKind::Tree => private::is_ignored(state, path, *kind),
+                InputKind::Package | InputKind::GoModule => false,
+            }
+    };
+    let files = project.list_inputs().into_iter().filter(is_excused);
+    let variables = list_passphrases(&project.recipe)
+        .filter(|source| matches!(source, PassphraseSource::Environment(_)));
+    let files = files.map(|(path, _)| path);
+    files.chain(variables.map(name_passphrase)).collect()
 }
 
-/// Reads the recipe's files. Those in `skipped` are empty.
-pub(super) fn read_sources(
-    project: &Project,
-    skipped: &BTreeSet<String>,
-) -> Result<RecipeFiles, AnyError> {
-    let recipe = &project.recipe;
-    let read = project.read_all_sources();
-    let mut files = read.files;
-    let is_skipped = |path: &&SourcePath| skipped.contains(&path.to_string());
-    let mut is_complete = true;
-    for system in recipe.nodes.iter().map(|node| &node.system) {
-        for path in system.sources().filter(is_skipped) {
-            files.insert(path.clone(), bytes::Bytes::new());
-        }
-        for path in system.trees().filter(is_skipped) {
-            files.clear_tree(path.clone());
-        }
-        is_complete &= system.sources().all(|path| files.get(path).is_some())
-            && system.trees().all(|path| files.tree(path).is_some());
-    }
-    if let Some(error) = read.errors.into_iter().next().filter(|_| !is_complete) {
-        return Err(error.into());
+/// Reads the recipe's files, with the errors that `check` has for them.
+pub(super) fn read_sources(state: &RecipeState) -> Result<(RecipeFiles, PrivateSources), AnyError> {
+    let (project, recipe) = (&state.project, &state.project.recipe);
+    let mut files = project.read_all_sources().into_result()?;
+    let private = PrivateSources::find(state, &files);
+    // In a checkout without the key, these are still encrypted, and would fail every check.
+    let is_locked = |path: &SourcePath, bytes: &[u8]| {
+        str::from_utf8(bytes).is_err()
+            && private.is_filtered(&project.resolve_path(&path.to_string()))
+    };
+    let locked = files.iter().filter(|(path, bytes)| is_locked(path, bytes));
+    let locked = locked.map(|(path, bytes)| (path.clone(), make_value(bytes)));
+    for (path, digest) in Vec::from_iter(locked) {
+        files.insert(path, format!("# {digest}\n").into());
     }
     if let Some(path) = find_upload_credentials(recipe) {
-        let digest = digest_file(project, &path.to_string(), skipped);
+        let digest = digest_file(project, &path.to_string());
         files.insert(path.clone(), format!("key:{digest}").into());
     }
-    Ok(files)
-}
-
-/// Replaces the owner's CA, whose key is not available, and RSA keys, which are slow to derive.
-pub(super) fn replace_keys(recipe: &mut Recipe) {
-    if find_authority(recipe).is_some() {
-        recipe.pki.authority = PkiAuthority::Derived {
-            common_name: "the owner's CA",
-            key: KeyKind::P256,
-            days: AUTHORITY_DAYS,
-        };
+    if let Some(error) = files.find_template_errors(recipe).next() {
+        return Err(ProjectError::Template(error).into());
     }
-    with_quick_keys(recipe);
+    Ok((files, private))
 }

@@ -81,25 +81,33 @@ pub fn check(
 /// Switches all keys but the CA's to P-256. RSA keys take seconds each to generate, and the key type makes
 /// no difference to the CA.
 pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
-    let nodes = recipe.nodes.iter_mut().map(|node| &mut node.pki.leaf);
-    let clients = recipe.pki.clients.iter_mut().map(|client| &mut client.leaf);
-    let servers = recipe.pki.servers.iter_mut();
-    let leaves = nodes
-        .chain(clients)
-        .chain(servers.map(|server| &mut server.leaf))
-        .chain(recipe.pki.authorities.iter_mut().map(|it| &mut it.leaf));
-    for leaf in leaves.chain([&mut recipe.pki.leaf]) {
-        leaf.key = KeyKind::P256;
-    }
-    for secret in &mut recipe.secrets {
-        if let SecretSource::Derived {
-            kind: SecretKind::Key(key),
-            ..
-        } = &mut secret.source
-        {
-            *key = KeyKind::P256;
-        }
-    }
+    list_key_kinds(recipe).for_each(|(_, kind)| *kind = KeyKind::P256);
+}
+
+/// Returns the type of each key but the CA's, with the name of its holder.
+pub(crate) fn list_key_kinds(recipe: &mut Recipe) -> impl Iterator<Item = (String, &mut KeyKind)> {
+    let pki = &mut recipe.pki;
+    let nodes = recipe.nodes.iter_mut();
+    let nodes = nodes.map(|it| (format!("the node {}", it.name), &mut it.pki.leaf.key));
+    let clients = pki.clients.iter_mut();
+    let clients = clients.map(|it| (format!("the client {}", it.name), &mut it.leaf.key));
+    let servers = pki.servers.iter_mut();
+    let servers = servers.map(|it| (format!("the server {}", it.name), &mut it.leaf.key));
+    let authorities = pki.authorities.iter_mut();
+    let authorities = authorities.map(|it| (format!("the CA {}", it.name), &mut it.leaf.key));
+    let secrets = recipe
+        .secrets
+        .iter_mut()
+        .filter_map(|secret| match &mut secret.source {
+            SecretSource::Derived {
+                kind: SecretKind::Key(key),
+                ..
+            } => Some((format!("the secret {}", secret.name), key)),
+            _ => None,
+        });
+    let admin = ("the administrator".to_owned(), &mut pki.leaf.key);
+    let certificates = nodes.chain(clients).chain(servers).chain(authorities);
+    certificates.chain(secrets).chain([admin])
 }
 
 /// Creates the composer for the project's cluster, with the CA selected by the recipe and `given`.

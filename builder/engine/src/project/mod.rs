@@ -9,6 +9,7 @@ pub mod expiry;
 mod firewall_files;
 pub mod formats;
 pub mod hazards;
+pub(crate) mod inputs;
 pub mod last_keys;
 pub(crate) mod local_content;
 pub mod lock_file;
@@ -21,7 +22,7 @@ pub mod release_dirs;
 pub mod request;
 pub mod role_bypasses;
 pub mod secret;
-mod source_tree;
+pub(crate) mod source_tree;
 mod sources;
 mod underline;
 pub mod unlocked;
@@ -38,7 +39,7 @@ use imgbuild_recipe::{
 };
 use imgbuild_store::RootOwner;
 use lock_file::LockFile;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -138,6 +139,8 @@ pub struct Project {
     hazards: Option<RecipeErrors>,
     /// Private files that the recipe does not name, each with its role.
     private_files: BTreeMap<PathBuf, String>,
+    /// The inputs that a preview takes for empty, as the recipe names them.
+    pub(crate) skipped: BTreeSet<String>,
     pub recipe: Recipe,
 }
 
@@ -194,6 +197,7 @@ impl Project {
             writer,
             hazards,
             private_files: BTreeMap::new(),
+            skipped: BTreeSet::new(),
             recipe,
         })
     }

@@ -26,7 +26,7 @@ fn limit_error(path: &Path, problem: &str) -> AnyError {
 }
 
 /// Reads the tree at `root`, with parents before their entries. `recipe` is the recipe's directory.
-pub(super) fn read(root: &Path, recipe: &Path) -> Result<Vec<SourceEntry>, AnyError> {
+pub(crate) fn read(root: &Path, recipe: &Path) -> Result<Vec<SourceEntry>, AnyError> {
     let canonical = |path: &Path| fs_err::canonicalize(path).map_err(read_error);
     if canonical(&recipe.join("."))?.starts_with(canonical(root)?) {
         let problem = format!(

@@ -18,7 +18,7 @@ pub(crate) struct ReadSources {
 }
 
 impl ReadSources {
-    fn into_result(self) -> Result<RecipeFiles, ProjectError> {
+    pub(crate) fn into_result(self) -> Result<RecipeFiles, ProjectError> {
         self.errors.into_iter().next().map_or(Ok(self.files), Err)
     }
 }
@@ -88,7 +88,7 @@ impl Project {
     }
 
     /// Calls `read` with each path and the recipe's directory.
-    fn read_each<T>(
+    fn read_each<T: Default>(
         &self,
         paths: BTreeSet<&SourcePath>,
         failed: &mut Vec<ProjectError>,
@@ -96,6 +96,10 @@ impl Project {
     ) -> BTreeMap<SourcePath, T> {
         let mut found = BTreeMap::new();
         for path in paths.into_iter().cloned() {
+            if self.skipped.contains(&path.to_string()) {
+                found.insert(path, T::default());
+                continue;
+            }
             let Some(dir) = self.source_dir() else {
                 let name = self.name().to_owned();
                 failed.push(ProjectError::NoDirectory { name, path });

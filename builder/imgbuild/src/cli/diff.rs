@@ -4,13 +4,14 @@ use super::args::{DiffArgs, GlobalArgs};
 use super::cache;
 use super::plan_text::{self, format_sections};
 use super::request::load_project;
-use crate::failure::Result;
+use crate::failure::{Result, to_plain_message};
 use crate::messages::Message;
 use crate::terminal::Terminal;
-use imgbuild_base::{ByteSize, Failure, Untrusted, counted, quoted};
-use imgbuild_engine::preview::revision::Revision;
+use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, counted, quoted};
+use imgbuild_engine::preview::history::find_matching;
+use imgbuild_engine::preview::revision::{RecipeState, RevisionError};
 use imgbuild_engine::project::Project;
-use imgbuild_operate::deploy::DeployEffect;
+use imgbuild_operate::deploy::{DeployEffect, Obstacle, ObstacleKind};
 use imgbuild_operate::diff::{
     self, ClusterDiff, FileChange, FilePlace, FileState, NodeDiff, Pairing, UnlockedChanges,
 };
@@ -23,39 +24,60 @@ const USUAL: [&str; 3] = ["a file", "mode 0644", "owner 0:0"];
 
 /// Runs `imgbuild diff`.
 pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) -> Result<()> {
-    let (resources, events) = (
-        cache::resource_options(terminal, global)?,
-        terminal.events(),
-    );
-    let rev = args.rev.as_deref().unwrap_or("HEAD");
     let name = args.other.as_ref().unwrap_or(&args.name);
-    let new = load_project(terminal, name)?;
-    let (first, revision, pairing) = if args.other.is_some() {
-        (Project::find(&args.name)?, None, Pairing::ByNameOrOrder)
-    } else {
-        let revision = Revision::check_out(&new, rev)?;
-        (new.clone(), Some(revision), Pairing::ByName)
-    };
-    let old = revision.as_ref().map_or(&first, |old| &old.project);
-    // While staging tries an edit of a shared base, production has never been built from it.
-    let built = (!old.list_unlocked_lines().is_empty())
-        .then(|| Revision::find_matching(&first, rev, old))
-        .flatten();
-    if let Some(built) = &built {
-        events.note(format!(
-            "the old state is {} in {}, the last commit that matches its lock",
-            first.file_name(),
-            built.name
-        ));
-    }
-    let old = built.as_ref().map_or(old, |built| &built.project);
-    let changes = diff::compare([old.clone(), new], pairing, &resources, &events)?;
+    let changes = compare(terminal, global, args, name).map_err(name_revision)?;
     terminal.print_result(format_diff(&changes, name, args.all).trim_start());
     terminal.print_json(&Message::Diff((&changes).into()));
     if args.exit_code && changes.differs() {
         return Err(Failure::Difference.error("the two states differ"));
     }
     Ok(())
+}
+
+fn compare(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    args: &DiffArgs,
+    name: &str,
+) -> Result<ClusterDiff> {
+    let (resources, events) = (
+        cache::resource_options(terminal, global)?,
+        terminal.events(),
+    );
+    let rev = args.rev.as_deref().unwrap_or("HEAD");
+    let new = load_project(terminal, name)?;
+    let (first, mut old, pairing) = if args.other.is_some() {
+        let first = Project::find(&args.name)?;
+        (first.clone(), Some(first.into()), Pairing::ByNameOrOrder)
+    } else {
+        let old = RecipeState::in_revision(&new, rev)?;
+        (new.clone(), old, Pairing::ByName)
+    };
+    // While staging tries an edit of a shared base, production has never been built from it.
+    if let Some(state) = &mut old
+        && !state.project.list_unlocked_lines().is_empty()
+        && let Some((commit, built)) = find_matching(&first, rev, &state.project)
+    {
+        events.note(format!(
+            "the old state is {} in {commit}, the last commit that matches its lock",
+            first.file_name()
+        ));
+        *state = built;
+    }
+    diff::compare(old, new.into(), pairing, (&resources, &events))
+}
+
+/// Writes the paths in a revision's error as git does, since their temporary copies are gone.
+fn name_revision(error: AnyError) -> AnyError {
+    let Some(found) = error.downcast_ref::<RevisionError>() else {
+        return error;
+    };
+    let cause = to_plain_message(&found.cause).text;
+    let copy = format!("{}/", found.copy.display());
+    let cause = cause.replace(&copy, &format!("{}:", found.revision));
+    let class = error.class();
+    let named = class.failure.error(format!("{found}:\n{}", cause.trim()));
+    named.hint(class.hint.unwrap_or_default())
 }
 
 fn format_diff(diff: &ClusterDiff, recipe: &str, shows_all: bool) -> String {
@@ -70,7 +92,7 @@ fn format_diff(diff: &ClusterDiff, recipe: &str, shows_all: bool) -> String {
     let mut text: String = diff
         .notable
         .iter()
-        .map(|change| format!("\n! {change}"))
+        .map(|change| format!("\n! {}", Untrusted(change)))
         .collect();
     for (title, nodes) in [
         ("added", &diff.added_nodes),
@@ -86,12 +108,16 @@ fn format_diff(diff: &ClusterDiff, recipe: &str, shows_all: bool) -> String {
         plan_text::format_packages(&node.packages, "old")
     });
     text += &section("changes on", &|node| list_changes(node, shows_all));
+    let admin = list_admin_changes(diff, shows_all);
+    text += &format_sections("changes in", [("admin/", admin)].into_iter());
     text += &match &diff.unlocked {
-        None => section("a deploy to", &list_effects),
+        None => section("a deploy to", &|node| list_effects(node, &quoted(recipe))),
         Some(unlocked) => format_unlocked(unlocked, &quoted(recipe)),
     };
     if !diff.differs() {
         text += "\nno changes";
+    } else if text.is_empty() {
+        text += "only the timestamps or the layout of the disk images differ";
     }
     if !diff.not_compared.is_empty() {
         let files: Vec<String> = diff
@@ -128,10 +154,13 @@ fn format_unlocked(unlocked: &UnlockedChanges, recipe: &str) -> String {
     )
 }
 
-fn list_effects(node: &NodeDiff) -> Vec<String> {
-    let deploy = &node.deploy;
-    if deploy.effect == DeployEffect::Nothing {
-        return Vec::new();
+fn list_effects(node: &NodeDiff, recipe: &str) -> Vec<String> {
+    let (deploy, obstacles) = (&node.deploy, node.deploy.obstacles.iter());
+    let mut items = Vec::from_iter(obstacles.clone().map(|it| format_obstacle(it, recipe)));
+    if deploy.effect == DeployEffect::Nothing
+        || obstacles.clone().any(|it| it.kind.flag().is_none())
+    {
+        return items;
     }
     let details = [
         plan_text::list_unit_actions(&deploy.units),
@@ -142,15 +171,49 @@ fn list_effects(node: &NodeDiff) -> Vec<String> {
         .iter()
         .map(|detail| format!("\n  {}", detail.replace('\n', "\n  ")))
         .collect();
-    vec![format!(
-        "{}{details}",
-        plan_text::describe_effect(deploy.effect)
-    )]
+    let effect = plan_text::describe_effect(deploy.effect);
+    items.push(format!("{effect}{details}"));
+    items
+}
+
+/// Those with a flag do not name the node, so that they appear once for all nodes.
+fn format_obstacle(obstacle: &Obstacle, recipe: &str) -> String {
+    let reason = match obstacle.kind {
+        ObstacleKind::NewAddress => "the address changes",
+        ObstacleKind::RevokedAccess => "revoked access returns",
+        ObstacleKind::OlderLock => "the lock is older",
+        ObstacleKind::NewPiKernel => "a Raspberry Pi may not roll back from a new kernel",
+        ObstacleKind::Impossible | ObstacleKind::NewSecretValue => {
+            let remedy = obstacle.remedy.replace(" NAME", &format!(" {recipe}"));
+            return format!("! is refused: {}\n  {remedy}", obstacle.finding);
+        }
+    };
+    let flag = obstacle.kind.flag().unwrap_or_default();
+    format!("! needs {flag}, because {reason}")
+}
+
+fn list_admin_changes(diff: &ClusterDiff, shows_all: bool) -> Vec<String> {
+    let admin = &diff.admin;
+    let files = admin.files.iter();
+    let files = files.filter(|file| !admin.outline.reissued.contains(&file.path));
+    let mut outline = admin.outline.clone();
+    // One line says it for the nodes and the bundle.
+    if diff
+        .nodes
+        .iter()
+        .any(|node| !node.deploy.outline.reissued.is_empty())
+    {
+        outline.reissued.clear();
+    }
+    let mut items = plan_text::list_outline(&outline);
+    items.extend(files.map(|file| format_file(file, shows_all)));
+    items
 }
 
 fn list_changes(node: &NodeDiff, shows_all: bool) -> Vec<String> {
     let deploy = &node.deploy;
     let mut items = plan_text::list_outline(&deploy.outline);
+    items.extend(node.settings.iter().cloned());
     let is_routine = |file: &FileChange| {
         file.place == FilePlace::Node
             && (deploy.metadata.contains(&file.path)

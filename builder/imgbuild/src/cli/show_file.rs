@@ -11,7 +11,7 @@ use imgbuild_base::{AnyError, Failure, Kind, TreePath};
 use imgbuild_cluster::{ContentResolver, FileEntry, RecipeFiles, Scope};
 use imgbuild_engine::images::layer_contents::read_files;
 use imgbuild_engine::images::layout::LayerFile;
-use imgbuild_engine::preview::{HIDDEN, PreviewRequest, list_unreadable};
+use imgbuild_engine::preview::{HIDDEN, PreviewOptions, PreviewRequest, list_unreadable};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::node_index;
 use imgbuild_recipe::resolved::{ContentSource, Node, UnitChange};
@@ -80,11 +80,14 @@ fn show_built(
     nodes: &[&Node],
     path: &str,
 ) -> Result<Vec<ShownFile>> {
-    let (skipped, resources) = (
-        list_unreadable(&project),
-        cache::resource_options(terminal, global)?,
-    );
-    let request = PreviewRequest::new(project, &skipped, &resources, terminal.events())?;
+    let state = project.into();
+    let options = PreviewOptions {
+        skipped: &list_unreadable(&state),
+        other_keys: None,
+        resources: &cache::resource_options(terminal, global)?,
+        events: &terminal.events(),
+    };
+    let request = PreviewRequest::new(state, options)?;
     let preview = request.realise()?;
     let as_unit = UNIT_DIRECTORIES.map(|dir| format!("{dir}/{path}"));
     let below_usr = MERGED_DIRECTORIES

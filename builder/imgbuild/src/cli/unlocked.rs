@@ -1,7 +1,7 @@
 //! Completes the error about edits that are not locked, with the commands that build without them.
 
 use imgbuild_base::{AnyError, quoted};
-use imgbuild_engine::preview::revision::{Revision, WorkTree};
+use imgbuild_engine::preview::history::{WorkTree, find_matching};
 use imgbuild_engine::project::{Project, ProjectError};
 
 /// Other errors pass unchanged. So does this one if git has no commit that matches the lock.
@@ -20,7 +20,7 @@ pub(super) fn add_way_around(error: AnyError) -> AnyError {
 /// The commands stay in this checkout, because a second one would lack the secret and the other private files.
 fn describe_way_around(recipe: &str) -> Option<String> {
     let project = Project::find(recipe).ok()?;
-    let commit = Revision::find_matching(&project, "HEAD", &project)?.name;
+    let (commit, _) = find_matching(&project, "HEAD", &project)?;
     let tree = WorkTree::of(&project)?;
     let git = match &tree.other_repository {
         Some(dir) => format!("git -C {}", quoted(dir)),

@@ -17,9 +17,11 @@ pub(crate) struct Diff {
     pub(crate) added_nodes: Vec<String>,
     /// The nodes that only the old state has.
     pub(crate) removed_nodes: Vec<String>,
-    /// Sentences about changes of the cluster's secret, its own CA or its types of keys.
+    /// The changed paths in `admin/`.
+    pub(crate) admin_files: Vec<FileChange>,
+    /// Sentences about the cluster's secret and keys, the certificates in `admin/`, and files that git filters.
     pub(crate) notable: Vec<String>,
-    /// The inputs that cannot be read in both states.
+    /// The secrets and the files that git ignores, unless both states have their own.
     pub(crate) not_compared: Vec<String>,
     /// The settings that are not locked. If there are any, `nodes` may be empty, and covers only the node layers:
     /// a deploy may do more than it shows.
@@ -33,8 +35,10 @@ pub(crate) struct NodeDiff {
     pub(crate) node: String,
     /// The node of the old state that it is compared with.
     pub(crate) former: String,
-    /// The effect of a deploy.
+    /// The effect of a deploy, once it has no obstacle.
     pub(crate) effect: Effect,
+    /// The reasons why a deploy refuses the node.
+    pub(crate) obstacles: Vec<Obstacle>,
     /// The units that a deploy affects without a reboot.
     pub(crate) units: Vec<UnitChange>,
     /// Whether a deploy reboots the node.
@@ -43,6 +47,8 @@ pub(crate) struct NodeDiff {
     pub(crate) reboot_causes: Vec<RebootCause>,
     /// Sentences about CAs, the names in certificates, who has access, and what a deploy cannot change.
     pub(crate) notable: Vec<String>,
+    /// Sentences about the changes that no file shows, such as the image's size.
+    pub(crate) settings: Vec<String>,
     /// Changed packages, etcd, downloads, programs and container images.
     pub(crate) packages: Vec<PackageChange>,
     /// The size of the old shared layers, in bytes.
@@ -51,6 +57,17 @@ pub(crate) struct NodeDiff {
     pub(crate) new_size: u64,
     /// Every changed path, except for directories that come or go with their content.
     pub(crate) files: Vec<FileChange>,
+}
+
+/// A reason why a deploy refuses a node.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Obstacle {
+    /// The error of `deploy`.
+    pub(crate) text: String,
+    /// Its hint, with `NAME` for the recipe.
+    pub(crate) hint: String,
+    /// The option of `deploy` that overcomes it, if there is one.
+    pub(crate) flag: Option<String>,
 }
 
 /// A path that differs.
@@ -80,6 +97,8 @@ pub(crate) enum FilePlace {
     System,
     /// The boot files.
     BootPartition,
+    /// The admin bundle.
+    Admin,
 }
 
 /// A path in one of the two states.
@@ -93,7 +112,7 @@ pub(crate) struct FileState {
     pub(crate) uid: u32,
     /// The ID of its group.
     pub(crate) gid: u32,
-    /// In bytes; null unless it is a file that everyone may read.
+    /// In bytes; null unless it is a file that everyone may read, and that has nothing hidden.
     pub(crate) size: Option<u64>,
 }
 
@@ -104,7 +123,13 @@ impl From<&diff::ClusterDiff> for Diff {
             nodes: diff.nodes.iter().map(Into::into).collect(),
             added_nodes: diff.added_nodes.clone(),
             removed_nodes: diff.removed_nodes.clone(),
-            notable: diff.notable.clone(),
+            admin_files: diff.admin.files.iter().map(Into::into).collect(),
+            notable: (diff
+                .notable
+                .iter()
+                .chain(&diff.admin.outline.notable)
+                .cloned())
+            .collect(),
             not_compared: diff.not_compared.iter().cloned().collect(),
             unlocked: (diff.unlocked.iter())
                 .flat_map(|unlocked| unlocked.lines.clone())
@@ -116,14 +141,28 @@ impl From<&diff::ClusterDiff> for Diff {
 impl From<&diff::NodeDiff> for NodeDiff {
     fn from(node: &diff::NodeDiff) -> Self {
         let deploy = &node.deploy;
+        let obstacles = deploy.obstacles.iter().map(|obstacle| Obstacle {
+            text: obstacle.finding.clone(),
+            hint: obstacle.remedy.clone(),
+            flag: obstacle.kind.flag().map(str::to_owned),
+        });
+        let findings = deploy.obstacles.iter().map(|obstacle| &obstacle.finding);
         Self {
             node: node.node.clone(),
             former: node.former.clone(),
             effect: deploy.effect.into(),
+            obstacles: obstacles.collect(),
+            settings: node.settings.clone(),
             units: deploy.units.iter().map(Into::into).collect(),
             reboots: deploy.effect == DeployEffect::Restart,
             reboot_causes: deploy.reboot_causes.iter().map(Into::into).collect(),
-            notable: deploy.outline.notable.iter().cloned().collect(),
+            notable: deploy
+                .outline
+                .notable
+                .iter()
+                .chain(findings)
+                .cloned()
+                .collect(),
             packages: node.packages.iter().map(Into::into).collect(),
             old_size: node.sizes.0.get(),
             new_size: node.sizes.1.get(),
@@ -147,6 +186,7 @@ impl From<&diff::FileChange> for FileChange {
                 diff::FilePlace::Content => FilePlace::Content,
                 diff::FilePlace::System => FilePlace::System,
                 diff::FilePlace::BootPartition => FilePlace::BootPartition,
+                diff::FilePlace::Admin => FilePlace::Admin,
             },
             path: file.path.clone(),
             old: file.old.as_ref().map(convert),

@@ -9,6 +9,7 @@ use crate::protection::check_kind;
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Digest, Epoch, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::lock::Lock;
 use imgbuild_formats::efi_variable::{KeyVariable, SignatureList, VariableUpdate};
 use imgbuild_pki::BootKeys;
 use imgbuild_system::boot::signed::{self, ENROLLED_DB, LOADERS};
@@ -22,23 +23,34 @@ pub(super) enum SignerChange {
     Allow,
 }
 
+impl SignerChange {
+    pub(super) fn of(lock: &Lock) -> Self {
+        match lock.keys().boot {
+            Some(key) if key.unfinished => Self::Allow,
+            _ => Self::Refuse,
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct BootChainUpdate {
     db: Option<(DbUpdate, Vec<u8>)>,
     files: Vec<(&'static str, Bytes)>,
 }
 
+pub(super) fn find_signer(system: &NodeSystem) -> Option<Digest> {
+    system.boot_keys.as_ref().map(|keys| keys.signer())
+}
+
 /// Rejects a system that the node could not boot.
 pub(super) fn check(
     system: &NodeSystem,
+    signer: Option<Digest>,
     has: &Protection,
     change: SignerChange,
 ) -> Result<(), AnyError> {
-    let is_signed = system.boot_keys.is_some();
-    check_kind(system.node.as_str(), system.encrypt, is_signed, has)?;
-    if change == SignerChange::Allow
-        || system.boot_keys.as_ref().map(|keys| keys.signer()) == has.signer
-    {
+    check_kind(system.node.as_str(), system.encrypt, signer.is_some(), has)?;
+    if change == SignerChange::Allow || signer == has.signer {
         return Ok(());
     }
     let error = Failure::Recipe.error(format!(

@@ -26,6 +26,8 @@ pub struct NodeChanges {
     pub effect: DeployEffect,
     /// Whether the kernel, the initramfs or the command line changes.
     pub(super) other_kernel: bool,
+    /// Whether the new trusted CAs have none in common with those of the other members.
+    pub(super) is_ca_untrusted: bool,
     /// Changed files in the node layer.
     pub(super) files: BTreeSet<String>,
     /// Directories that are created or removed with them.
@@ -46,6 +48,7 @@ impl NodeChanges {
             outline: ChangeOutline::default(),
             effect,
             other_kernel: false,
+            is_ca_untrusted: false,
             files: BTreeSet::new(),
             parents: BTreeSet::new(),
             trust_marks: BTreeSet::new(),
@@ -63,16 +66,16 @@ impl NodeChanges {
         target: &NewGeneration,
         built: &[LayerFile],
         layers: &LayerComparison<'_>,
-    ) -> Result<Self, UntrustedCa> {
+    ) -> Self {
         let mut changes = Self::new(DeployEffect::Certificates);
         changes.add_shared_files(running, target, built);
-        changes.add_trust(layers)?;
+        changes.add_trust(layers);
         changes.add_node_layer(layers, target.is_renewal);
-        Ok(changes)
+        changes
     }
 
     /// Adds the changes of the node layer: for a renewal, only those of its certificates.
-    pub(super) fn add_node_layer(&mut self, layers: &LayerComparison<'_>, is_renewal: bool) {
+    fn add_node_layer(&mut self, layers: &LayerComparison<'_>, is_renewal: bool) {
         for path in layers.changed_paths() {
             if !is_renewal || layers.is_reissued(path) {
                 self.add_path(path, layers);
@@ -105,6 +108,7 @@ impl NodeChanges {
         }
         self.outline.merge(other.outline);
         self.other_kernel |= other.other_kernel;
+        self.is_ca_untrusted |= other.is_ca_untrusted;
         self.edits.extend(other.edits);
         self.credentials.merge(other.credentials);
         self.files.extend(other.files);
@@ -206,21 +210,17 @@ impl NodeChanges {
     }
 
     /// etcd reads its trusted CAs only at startup.
-    pub(super) fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
+    fn add_trust(&mut self, layers: &LayerComparison<'_>) {
         self.outline.add_trust(layers);
         let [old, new] = [layers.old, &layers.new].map(LayerEntries::trusted_cas);
         self.trust_marks = new
             .iter()
             .map(|key| format!("{}/{key}", trust::DIR))
             .collect();
-        if !layers.is_member() || old == new {
-            return Ok(());
+        if layers.is_member() && old != new {
+            self.is_ca_untrusted = !old.is_empty() && old.is_disjoint(&new);
+            self.restart_etcd();
         }
-        if !old.is_empty() && old.is_disjoint(&new) {
-            return Err(UntrustedCa);
-        }
-        self.restart_etcd();
-        Ok(())
     }
 
     fn add_path(&mut self, path: &str, layers: &LayerComparison<'_>) {
@@ -263,7 +263,7 @@ impl NodeChanges {
 /// that every change leads to a trial boot.
 ///
 /// Nodes record layer digests but not names, so layers are matched by digest.
-pub(super) fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<String> {
+fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<String> {
     let label = |digest: &Digest| {
         let layer = built.iter().find(|layer| layer.body.digest() == *digest);
         layer.map_or("a shared layer", |layer| &layer.label)
@@ -283,10 +283,6 @@ pub(super) fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]
 
 /// The files that determine how the kernel boots.
 const KERNEL: [FileRole; 3] = [FileRole::Kernel, FileRole::Initramfs, FileRole::CommandLine];
-
-/// The new trusted CAs have none in common with those of the other members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct UntrustedCa;
 
 #[cfg(test)]
 mod tests {
@@ -310,11 +306,7 @@ mod tests {
     }
 
     /// Computes the changes between two node layers, with `kernel` as the target kernel.
-    fn changes(
-        kernel: &str,
-        before: &[(&str, &str)],
-        after: &[(&str, &str)],
-    ) -> Result<NodeChanges, UntrustedCa> {
+    fn changes(kernel: &str, before: &[(&str, &str)], after: &[(&str, &str)]) -> NodeChanges {
         changes_with(&[UNIT], kernel, before, after)
     }
 
@@ -324,7 +316,7 @@ mod tests {
         kernel: &str,
         before: &[(&str, &str)],
         after: &[(&str, &str)],
-    ) -> Result<NodeChanges, UntrustedCa> {
+    ) -> NodeChanges {
         let digest = |text: &str| Digest::of(text.as_bytes());
         let running = Generation {
             parts: [
@@ -383,7 +375,7 @@ mod tests {
         let (own, settings) = (own(&[]), BTreeSet::new());
         let before = LayerEntries::from_tree(&own);
         let layers = LayerComparison::new(&before, &own, &settings);
-        let found = NodeChanges::between(&running, &target, &built, &layers).unwrap();
+        let found = NodeChanges::between(&running, &target, &built, &layers);
         (found.effect, found.what)
     }
 
@@ -441,9 +433,8 @@ mod tests {
                 })
                 .collect::<Vec<_>>()
         };
-        let effect =
-            |kernel, after: &[(&str, &str)]| changes(kernel, &before, after).unwrap().effect;
-        let found = changes("kernel", &before, &with(certificate, new)).unwrap();
+        let effect = |kernel, after: &[(&str, &str)]| changes(kernel, &before, after).effect;
+        let found = changes("kernel", &before, &with(certificate, new));
         assert_eq!(found.effect, DeployEffect::Certificates);
         assert_eq!(found.what, [certificate]);
         assert_eq!(
@@ -462,7 +453,7 @@ mod tests {
             effect("kernel", &with("etc/hostname", "b")),
             DeployEffect::Restart
         );
-        let found = changes("other", &before, &with(certificate, new)).unwrap();
+        let found = changes("other", &before, &with(certificate, new));
         assert_eq!(
             (found.effect, &*found.what[0]),
             (DeployEffect::Restart, "kernel")
@@ -476,34 +467,29 @@ mod tests {
             .copied()
             .filter(|(path, _)| *path != first)
             .collect();
-        assert_eq!(changes("kernel", &before, &other), Err(UntrustedCa));
-        assert_eq!(
-            changes("kernel", &both, &other).unwrap().effect,
-            DeployEffect::Etcd
-        );
+        assert!(changes("kernel", &before, &other).is_ca_untrusted);
+        assert!(!changes("kernel", &both, &other).is_ca_untrusted);
+        assert_eq!(changes("kernel", &both, &other).effect, DeployEffect::Etcd);
     }
 
     #[test]
     fn marks_of_cas_are_copied_after_a_new_expiry() {
         let mark = format!("{}/1", trust::DIR);
         let [before, after] = ["1", "2"].map(|until| [(CERTIFICATES_UNTIL, until), (&mark, "")]);
-        let found = changes("kernel", &before, &after).unwrap();
+        let found = changes("kernel", &before, &after);
         assert_eq!(found.effect, DeployEffect::Certificates);
         assert_eq!(
             found.switch_input(),
             format!("path {CERTIFICATES_UNTIL}\npath {mark}\nend\n")
         );
-        assert_eq!(
-            changes("kernel", &after, &after).unwrap().switch_input(),
-            "end\n"
-        );
+        assert_eq!(changes("kernel", &after, &after).switch_input(), "end\n");
     }
 
     /// On a member, a new CA would restart etcd.
     #[test]
     fn nodes_without_etcd_accept_a_new_ca_without_a_restart() {
         let [first, second] = ["1", "2"].map(|key| format!("{}/{key}", trust::DIR));
-        let found = changes_with(&[], "kernel", &[(&first, "")], &[(&second, "")]).unwrap();
+        let found = changes_with(&[], "kernel", &[(&first, "")], &[(&second, "")]);
         assert_eq!(found.effect, DeployEffect::Certificates);
     }
 }

@@ -1,10 +1,9 @@
 //! Compares a node with the generation that it is to run.
 
-use super::changes::UntrustedCa;
 use super::credentials::CredentialChange;
 use super::node_files::LayerComparison;
 use super::{DeployEffect, NewGeneration, NodeChanges};
-use crate::node::{BootAttempts, NodeState, RemoteNode};
+use crate::node::{BootAttempts, Generation, LayerEntries, NodeError, NodeState};
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure};
 use imgbuild_cluster::CONFIG_TXT;
 use imgbuild_engine::images::node_disk::NodeSystem;
@@ -30,8 +29,11 @@ impl Classified for AbandonedTrial {
     }
 }
 
+/// Returns the node layer of one of a node's generations.
+pub(super) type LayerReader<'a> = &'a dyn Fn(&Generation) -> Result<LayerEntries, NodeError>;
+
 pub(super) fn find_changes(
-    node: &RemoteNode<'_>,
+    read_layer: LayerReader<'_>,
     state: &NodeState,
     target: &NewGeneration,
     system: &NodeSystem,
@@ -47,7 +49,7 @@ pub(super) fn find_changes(
         }
         // A first boot may be waiting for this very repair.
         if state.is_on_deploy_trial() {
-            let (node, generation) = (node.name.to_owned(), state.running);
+            let (node, generation) = (system.node.to_string(), state.running);
             return Err(AbandonedTrial { node, generation }.into());
         }
     }
@@ -60,13 +62,9 @@ pub(super) fn find_changes(
         if target.has_same_files(left) || number != state.running && !target.has_same_system(left) {
             continue;
         }
-        let before = node.node_layer_entries(left)?;
+        let before = read_layer(left)?;
         let layers = LayerComparison::new(&before, own, settings);
-        let mut more = NodeChanges::between(left, target, &system.layers, &layers)
-            .map_err(|UntrustedCa| untrusted_ca_error(node.name))?;
-        if more.files.contains(CONFIG_TXT) {
-            return Err(config_txt_error(node.name));
-        }
+        let mut more = NodeChanges::between(left, target, &system.layers, &layers);
         more.credentials = if target.is_renewal {
             CredentialChange::of_keys(&before, &layers.new)
         } else {
@@ -92,6 +90,17 @@ pub(super) fn find_changes(
         changes.what.push("the next boot entry".to_owned());
     }
     Ok(changes)
+}
+
+/// Refuses the changes of a node layer that no running node can take.
+pub(super) fn check(node: &str, changes: &NodeChanges) -> Result<(), AnyError> {
+    if changes.is_ca_untrusted {
+        Err(untrusted_ca_error(node))
+    } else if changes.files.contains(CONFIG_TXT) {
+        Err(config_txt_error(node))
+    } else {
+        Ok(())
+    }
 }
 
 /// config.txt allows only one atomic write, and kernel selection uses it.

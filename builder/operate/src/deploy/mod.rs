@@ -15,12 +15,15 @@ mod credentials;
 mod device_trees;
 mod doubts;
 mod etcd_location;
+mod forecast;
 mod gateway;
 mod generation_file;
 mod keep_ids;
 mod machine;
+mod membership;
 mod new_generation;
 mod node_files;
+mod obstacle;
 mod outline;
 pub(crate) mod packages;
 mod pending;
@@ -40,6 +43,7 @@ mod versions;
 pub use crate::stage::{DeployEffect, PackageChange, PackageChangeKind};
 pub use keep_ids::run_keeping_ids;
 pub use new_generation::NewGeneration;
+pub use obstacle::{Obstacle, ObstacleKind};
 pub(crate) use pending::require_deployed;
 pub use rollout::RolloutRecorder;
 pub use run::{ConsentFn, DeployCallbacks, run};
@@ -121,6 +125,7 @@ pub struct NodePlan<'a> {
     /// `None` if the node gets no new generation.
     upload: Option<UploadPlan>,
     pub changes: NodeChanges,
+    obstacles: Vec<Obstacle>,
     packages: Vec<PackageChange>,
     /// See [`crate::rollout::ChangeImpact::is_rescue`].
     is_rescue: bool,
@@ -130,7 +135,28 @@ pub struct NodePlan<'a> {
     refuses_peers: bool,
 }
 
-impl NodePlan<'_> {
+impl<'a> NodePlan<'a> {
+    fn new(
+        node: RemoteNode<'a>,
+        state: NodeState,
+        source: DeploySource<'a>,
+        changes: NodeChanges,
+    ) -> Self {
+        Self {
+            node,
+            state,
+            source,
+            boot_chain: BootChainUpdate::default(),
+            upload: None,
+            changes,
+            obstacles: Vec::new(),
+            packages: Vec::new(),
+            is_rescue: false,
+            loaded_ca: None,
+            refuses_peers: false,
+        }
+    }
+
     pub const fn name(&self) -> &str {
         self.node.name
     }
@@ -174,7 +200,7 @@ impl NodePlan<'_> {
             size: upload.map_or(ByteSize::bytes(0), UploadPlan::bytes_sent),
             stored: upload.map_or(ByteSize::bytes(0), UploadPlan::bytes_stored),
             generation: self.state.running,
-            gets_older_lock: false,
+            gets_older_lock: (self.obstacles.iter()).any(|it| it.kind == ObstacleKind::OlderLock),
             took: None,
         }
     }

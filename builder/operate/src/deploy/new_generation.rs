@@ -1,8 +1,8 @@
 //! The generation that a deploy installs on a node's boot partition.
 
+use super::device_trees;
 use super::generation_file::GenerationFile;
 use super::renewal::Renewal;
-use super::{accounts, device_trees};
 use crate::node::{
     BootSelector, CaPeriod, FileRole, Generation, NodeState, count_node_layers, node_layer_dir,
 };
@@ -42,7 +42,6 @@ impl NewGeneration {
     /// Describes a built system as a generation, reusing files that the node already has.
     pub fn from_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
         let node = &system.node;
-        accounts::check(system, state)?;
         let mut parts = Vec::new();
         let mut words = String::new();
         let mut add = |role, bytes: Bytes, ending| -> String {

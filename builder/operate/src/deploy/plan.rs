@@ -4,13 +4,14 @@
 //! running and the next generation are correct, and no files of a partly applied generation remain.
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
-use super::comparison::find_changes;
+use super::comparison::{self, find_changes};
+use super::forecast::{NewSystem, NodeFacts, forecast};
 use super::packages::{ComparedLayer, PackageComparison};
 use super::renewal::Renewal;
 use super::source::DeploySource;
 use super::space::SpacePlan;
 use super::upload::UploadPlan;
-use super::{DeployEffect, NodeChanges, NodePlan, accounts, etcd_location, machine};
+use super::{DeployEffect, NodeChanges, NodePlan, ObstacleKind, accounts, machine};
 use crate::addresses::ClusterAddresses;
 use crate::loaded_ca::KnownCas;
 use crate::node::{KernelShortage, LayerEntries, NodeError, NodeState, RemoteNode, SshKeys};
@@ -18,11 +19,9 @@ use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Events, Failure, event::Unit};
-use imgbuild_cluster::config;
 use imgbuild_cluster::layout::withheld_files;
-use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_engine::images::node_disk::NodeSystem;
-use imgbuild_engine::resources::Resources;
+use imgbuild_engine::project::request::{BuildRequest, node_index};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
 use std::time::Duration;
@@ -34,12 +33,12 @@ const SSH_TIMEOUT: Duration = Duration::from_secs(30);
 /// can be inspected at once.
 #[derive(Clone, Copy)]
 pub(super) struct DeployPlanner<'a> {
+    pub(super) request: &'a BuildRequest,
     pub(super) recipe: &'a Recipe,
     pub(super) addresses: &'a ClusterAddresses,
     pub(super) keys: &'a SshKeys,
     pub(super) secret: &'a ClusterSecret,
     pub(super) cas: &'a KnownCas,
-    pub(super) resources: &'a Resources,
     pub(super) survey: &'a Survey,
     /// Whether this is a dry run. Otherwise the nodes stay locked against other runs until the keys
     /// are dropped.
@@ -48,32 +47,18 @@ pub(super) struct DeployPlanner<'a> {
     pub(super) patience: Duration,
     /// Whether changed nodes reboot even if they need not.
     pub(super) always_reboots: bool,
-    pub(super) signer_change: SignerChange,
     pub(super) events: &'a Events,
 }
 
 impl<'a> DeployPlanner<'a> {
     /// Inspects a node and plans its deploy.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
-        let (node, state) = self.inspect_node(system.node.as_str())?;
-        machine::check(self.recipe, node.name, &state)?;
-        self.check_membership(&node, &state, system)?;
-        if let Some(own) = self.recipe.nodes.iter().find(|it| it.name == system.node) {
-            etcd_location::check(own, &state)?;
-        }
-        boot_chain::check(system, &state.protection, self.signer_change)?;
-        self.warn_about_withheld(&node, &state, system, "this deploy removes")?;
-        let mut plan = node_plan(
-            node,
-            state,
-            DeploySource::Built(system),
-            system,
-            self.secret,
-        )?;
+        let mut plan = self.forecast(system)?;
+        self.warn_about_withheld(&plan.node, &plan.state, system, "this deploy removes")?;
         // A generation on trial must be confirmed or rolled back first.
         if plan.changes.effect != DeployEffect::AwaitConfirmation {
-            plan.boot_chain =
-                BootChainUpdate::plan(system, &plan.state.protection, self.signer_change)?;
+            let signer_change = SignerChange::of(&self.request.lock);
+            plan.boot_chain = BootChainUpdate::plan(system, &plan.state.protection, signer_change)?;
         }
         for change in plan.boot_chain.describe_changes() {
             // Only a reboot proves that the machine still boots.
@@ -84,11 +69,6 @@ impl<'a> DeployPlanner<'a> {
             plan.changes.require_reboot(RebootReason::OlderNode, None);
             plan.is_rescue = self.lacks_quorum(&plan.node, &plan.state);
         }
-        plan.changes
-            .credentials
-            .excuse_secrets(self.secret, |dropped| {
-                dropped.is_own_secret(self.recipe, &system.node, self.secret)
-            });
         if self.always_reboots
             && matches!(
                 plan.changes.effect,
@@ -102,6 +82,38 @@ impl<'a> DeployPlanner<'a> {
         let plan = self.with_upload(self.with_loaded_ca(plan)?)?;
         self.warn_about_next_kernel(&plan);
         Ok(plan)
+    }
+
+    /// Gathers a node's facts for [`forecast`]. Fails if no deploy can install the system.
+    fn forecast(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
+        let (node, state) = self.inspect_node(system.node.as_str())?;
+        let member = self.survey.find_by_name(node.name);
+        let answer = member.and_then(|member| member.answer.as_ref().ok());
+        let is_listed = member.is_some_and(|member| member.listed.is_some());
+        let facts = NodeFacts {
+            state: &state,
+            read_layer: &|generation| node.node_layer_entries(generation),
+            address: None,
+            etcd: answer.map(|answer| &answer.status),
+            served_until: answer.and_then(|answer| answer.connection.certificate_until),
+            is_listed: (is_listed || self.survey.leader.is_some()).then_some(is_listed),
+        };
+        let new = NewSystem {
+            request: self.request,
+            node: &self.recipe.nodes[node_index(self.recipe, node.name)?],
+            system,
+            secret: self.secret,
+            signer: boot_chain::find_signer(system),
+        };
+        let found = forecast(facts, new)?;
+        let mut obstacles = found.obstacles.iter();
+        if let Some(obstacle) = obstacles.find(|it| it.kind == ObstacleKind::Impossible) {
+            return Err(obstacle.to_error());
+        }
+        Ok(NodePlan {
+            obstacles: found.obstacles,
+            ..NodePlan::new(node, state, DeploySource::Built(system), found.changes)
+        })
     }
 
     /// Only finds the differences between a node and its system.
@@ -220,58 +232,6 @@ impl<'a> DeployPlanner<'a> {
         Ok(vec![certificate, key])
     }
 
-    /// Rejects a system that would add the node to the cluster or remove it, which needs a
-    /// membership change.
-    fn check_membership(
-        &self,
-        node: &RemoteNode<'_>,
-        state: &NodeState,
-        system: &NodeSystem,
-    ) -> Result<(), AnyError> {
-        let name = node.name;
-        let runs_etcd = |path: &str| [config::UNIT, MANIFEST_PATH].contains(&path);
-        let member = self.survey.find_by_name(name);
-        let is_listed = member.is_some_and(|member| member.listed.is_some());
-        let will_run = system.own.iter().any(|(path, _)| runs_etcd(path.as_str()));
-        let has_list = self.survey.leader.is_some();
-        let is_settled = if will_run {
-            is_listed || !has_list
-        } else {
-            !is_listed && has_list
-        };
-        if is_settled {
-            return Ok(());
-        }
-        let Some(running) = state.generations.get(&state.running) else {
-            return Ok(());
-        };
-        let runs = node
-            .node_layer_entries(running)?
-            .paths
-            .keys()
-            .any(|path| runs_etcd(path));
-        if runs == will_run {
-            return Ok(());
-        }
-        let (error, hint) = if will_run {
-            (
-                format!("{name} is not a member of the cluster yet"),
-                format!("reflash its disk, boot it, then run `imgbuild member NAME add {name}`"),
-            )
-        } else if is_listed {
-            (
-                format!("{name} is a member of the cluster, but this deploy would remove its etcd"),
-                format!("first run `imgbuild member NAME remove {name}`"),
-            )
-        } else {
-            (
-                format!("{name} runs etcd, but this deploy would remove it"),
-                "if its data is no longer needed, reflash the node's disk".to_owned(),
-            )
-        };
-        Err(Failure::Cluster.error(error).hint(hint))
-    }
-
     /// Like [`Self::plan`], but only replaces the node's certificates.
     pub(super) fn plan_certificates(
         &self,
@@ -280,7 +240,8 @@ impl<'a> DeployPlanner<'a> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
         node.require_current(&state)?;
         machine::check(self.recipe, node.name, &state)?;
-        boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
+        let signer = boot_chain::find_signer(system);
+        boot_chain::check(system, signer, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_about_withheld(&node, &state, system, "`renew` does not renew")?;
         let is_enough = |changes: &NodeChanges| {
             changes.effect != DeployEffect::Restart && changes.edits.is_empty()
@@ -344,7 +305,7 @@ impl<'a> DeployPlanner<'a> {
         let what = format!("inspecting {name}");
         let task = self.events.start(what, None, Unit::Items);
         let mut state = node.state()?;
-        accounts::add_groups(&mut state, self.resources);
+        accounts::add_groups(&mut state, &self.request.resources);
         task.done();
         Ok((node, state))
     }
@@ -358,23 +319,14 @@ fn node_plan<'a>(
     secret: &ClusterSecret,
 ) -> Result<NodePlan<'a>, AnyError> {
     let target = source.target_generation(&node, &state)?;
-    let mut changes = find_changes(&node, &state, &target, system, secret)?;
+    let read_layer = |generation: &_| node.node_layer_entries(generation);
+    let mut changes = find_changes(&read_layer, &state, &target, system, secret)?;
+    comparison::check(node.name, &changes)?;
     if !target.is_renewal {
         let new = LayerEntries::from_tree(&system.own);
         changes.credentials.add_history(&state, &new, secret);
     }
-    Ok(NodePlan {
-        node,
-        state,
-        source,
-        boot_chain: BootChainUpdate::default(),
-        upload: None,
-        changes,
-        packages: Vec::new(),
-        is_rescue: false,
-        loaded_ca: None,
-        refuses_peers: false,
-    })
+    Ok(NodePlan::new(node, state, source, changes))
 }
 
 /// Whether the generation that is being applied is more than a layer of renewed certificates.

@@ -1,50 +1,39 @@
-//! Refuses a deploy that would take the nodes back: to an older lock, or to a revoked credential.
+//! Finds out whether a deploy would take a node back: to an older lock, or to a revoked credential.
 
-use super::source::DeploySource;
-use super::{DeployOptions, NodePlan};
+use super::NodeChanges;
+use super::forecast::{NewSystem, NodeFacts};
+use super::obstacle::{Obstacle, ObstacleKind};
+use super::source::read_certificates_until;
 use crate::node::NodeState;
 use crate::stage::DeployEffect;
-use crate::survey::Survey;
-use imgbuild_base::{AnyError, Epoch, Failure, date};
+use imgbuild_base::{AnyError, Epoch, Failure, NodeName, date};
 use imgbuild_engine::lock::is_in_future;
 use imgbuild_engine::project::epoch::system_time;
-use imgbuild_engine::project::request::BuildRequest;
 use std::collections::BTreeSet;
 
-/// Fails for the first plan that goes back without permission. A dry run only warns.
-pub(super) fn check(
-    request: &BuildRequest,
-    options: &DeployOptions,
-    plans: &[NodePlan<'_>],
-    survey: &Survey,
-) -> Result<(), AnyError> {
-    let built = || plans.iter().filter(|plan| plan.installs_build());
-    let older = || built().find_map(|plan| describe_older_lock(request, plan, survey));
-    let refusals = [
-        built().find_map(refuse_rederived_secret),
-        built()
-            .find_map(refuse_revoked)
-            .filter(|_| !options.may_restore_revoked),
-        older()
-            .map(older_lock_error)
-            .filter(|_| !options.may_use_older_lock),
+pub(super) fn find(
+    old: NodeFacts<'_>,
+    new: NewSystem<'_>,
+    changes: &NodeChanges,
+) -> impl Iterator<Item = Obstacle> + use<> {
+    let name = &new.node.name;
+    let older = describe_older_lock(old, new).filter(|_| changes.effect != DeployEffect::Nothing);
+    let found = [
+        (
+            ObstacleKind::NewSecretValue,
+            refuse_rederived_secret(name, changes),
+        ),
+        (ObstacleKind::RevokedAccess, refuse_revoked(name, changes)),
+        (ObstacleKind::OlderLock, older.map(older_lock_error)),
     ];
-    for error in refusals.into_iter().flatten() {
-        if !options.dry_run {
-            return Err(error);
-        }
-        let hint = error.class().hint.unwrap_or_default();
-        request.events.warn(format!("{error}: {hint}"));
-    }
-    Ok(())
+    (found.into_iter()).filter_map(|(kind, error)| Some(Obstacle::new(kind, &error?)))
 }
 
-fn refuse_revoked(plan: &NodePlan<'_>) -> Option<AnyError> {
-    let names = &plan.changes.credentials.brought_back;
+fn refuse_revoked(node: &NodeName, changes: &NodeChanges) -> Option<AnyError> {
+    let names = &changes.credentials.brought_back;
     (!names.is_empty()).then(|| {
         let error = Failure::Cluster.error(format!(
-            "this would bring back access that was taken away from {}: {}",
-            plan.name(),
+            "this would bring back access that was taken away from {node}: {}",
             join_names(names)
         ));
         error.hint(
@@ -54,11 +43,10 @@ fn refuse_revoked(plan: &NodePlan<'_>) -> Option<AnyError> {
     })
 }
 
-fn refuse_rederived_secret(plan: &NodePlan<'_>) -> Option<AnyError> {
-    let (name, source) = plan.changes.credentials.rederived.first()?;
+fn refuse_rederived_secret(node: &NodeName, changes: &NodeChanges) -> Option<AnyError> {
+    let (name, source) = changes.credentials.rederived.first()?;
     let error = Failure::Recipe.error(format!(
-        "{name} would get a new value on {}: it was not in the recipe when `secret replace` ran",
-        plan.name()
+        "{name} would get a new value on {node}: it was not in the recipe when `secret replace` ran"
     ));
     Some(error.hint(format!(
         "to keep the value, save the output of `imgbuild secret show NAME SECRET --former {source}` in a \
@@ -87,15 +75,8 @@ fn older_lock_error(finding: String) -> AnyError {
 
 /// Describes how the request's lock is older than the node's, as in a checkout from before the last
 /// `lock` or `renew`.
-pub(super) fn describe_older_lock(
-    request: &BuildRequest,
-    plan: &NodePlan<'_>,
-    survey: &Survey,
-) -> Option<String> {
-    if plan.changes.effect == DeployEffect::Nothing {
-        return None;
-    }
-    let (state, times) = (&plan.state, request.times);
+fn describe_older_lock(facts: NodeFacts<'_>, system: NewSystem<'_>) -> Option<String> {
+    let (state, times, name) = (facts.state, system.request.times, &system.node.name);
     let dates = [
         (times.now, find_packages_time(state)),
         (times.certificates, state.certificates_from),
@@ -108,16 +89,16 @@ pub(super) fn describe_older_lock(
     match older {
         Some((new, old)) if date(new) == date(old) => Some(format!(
             "this lock is older than that of {}, which is from later on {}",
-            plan.name(),
+            name,
             date(old)
         )),
         Some((new, old)) => Some(format!(
             "this lock is from {}, and older than that of {}, from {}",
             date(new),
-            plan.name(),
+            name,
             date(old)
         )),
-        None if state.certificates_from.is_none() => compare_expiry(request, plan, survey),
+        None if state.certificates_from.is_none() => compare_expiry(facts, system),
         None => None,
     }
 }
@@ -138,23 +119,19 @@ fn find_packages_time(state: &NodeState) -> Option<Epoch> {
 }
 
 /// An older node layer shows only when its certificates expire.
-fn compare_expiry(request: &BuildRequest, plan: &NodePlan<'_>, survey: &Survey) -> Option<String> {
-    let DeploySource::Built(system) = &plan.source else {
-        return None;
-    };
-    let new = plan.source.certificates_until()?;
+fn compare_expiry(facts: NodeFacts<'_>, system: NewSystem<'_>) -> Option<String> {
+    let (new, name) = (read_certificates_until(system.system)?, &system.node.name);
     // The server certificate need not be the first to expire, so it only stands in for older agents.
     let served = || {
-        let answer = survey.find_by_name(plan.name())?.answer.as_ref().ok()?;
-        let mut services = request.project.recipe.pki.pairs_of(&system.node);
-        let until = answer.connection.certificate_until?;
+        let mut services = system.request.project.recipe.pki.pairs_of(name);
+        let until = facts.served_until?;
         (services.next().is_none() && date(until) != date(new)).then_some(until)
     };
-    let old = plan.state.certificates_until.or_else(served)?;
+    let old = facts.state.certificates_until.or_else(served)?;
     (new < old).then(|| {
         format!(
             "this lock seems older than that of {}: its certificates expire on {}, and the node's on {}",
-            plan.name(),
+            name,
             date(new),
             date(old)
         )

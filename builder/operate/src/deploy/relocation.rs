@@ -2,13 +2,13 @@
 //! runs on trial, but is confirmed as soon as the node answers at its new address.
 
 use super::plan::DeployPlanner;
-use super::rollout::{DeployRollout, NodeDeploy, refuse_new_pi_kernel};
+use super::rollout::{DeployRollout, NodeDeploy};
 use super::run::{
     DeployCallbacks, check_data_in_ram, create_planner, describe_plans, identify_deploy,
 };
 use super::{
     DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, check_versions, clocks,
-    regressions, space,
+    obstacle, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FileRole, NodeError, RemoteNode, query_each};
@@ -87,7 +87,7 @@ impl Relocation<'_> {
         };
         let plans = query_each(systems, |system| planner.plan(system));
         let plans: Vec<NodePlan<'_>> = plans.into_iter().collect::<Result<_, _>>()?;
-        let (nodes, doubts) = describe_plans(request, DeployGoal::Built, &plans, &survey);
+        let (nodes, doubts) = describe_plans(request, DeployGoal::Built, &plans);
         if nodes
             .iter()
             .any(|node| node.effect != DeployEffect::Nothing)
@@ -95,7 +95,7 @@ impl Relocation<'_> {
             (self.callbacks.report)(OperationStage::Planned(&nodes));
         }
         doubts.iter().for_each(|doubt| request.events.warn(doubt));
-        regressions::check(request, self.options, &plans, &survey)?;
+        obstacle::check(&plans, self.options, &request.events)?;
         let cx = access.rollout_context(request, &self.options.rollout);
         check_data_in_ram(cx, &plans, self.options)?;
         let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
@@ -108,9 +108,6 @@ impl Relocation<'_> {
             };
             (self.callbacks.report)(OperationStage::Deployed(request, &report));
             return Ok(());
-        }
-        if !self.options.may_change_kernel {
-            refuse_new_pi_kernel(&plans)?;
         }
         if !doubts.is_empty() {
             (self.callbacks.consent)()?;

@@ -1,6 +1,5 @@
 //! Plans the rollback of a node.
 
-use super::boot_chain::BootChainUpdate;
 use super::credentials::CredentialChange;
 use super::packages::ComparedLayer;
 use super::plan::DeployPlanner;
@@ -53,16 +52,8 @@ impl<'a> DeployPlanner<'a> {
             .get(&number)
             .map(ComparedLayer::from_generation);
         self.with_upload(NodePlan {
-            is_rescue: false,
-            loaded_ca: None,
-            refuses_peers: false,
             packages: self.compare_packages(&node, &state, &target.unwrap_or_default())?,
-            node,
-            state,
-            source: DeploySource::Before(number),
-            boot_chain: BootChainUpdate::default(),
-            upload: None,
-            changes,
+            ..NodePlan::new(node, state.clone(), DeploySource::Before(number), changes)
         })
     }
 

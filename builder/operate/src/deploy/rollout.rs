@@ -2,12 +2,12 @@
 
 use super::new_generation::NewGeneration;
 use super::{DeployEffect, NodeChanges, NodePlan, ca_restart, clocks};
-use crate::node::{BootAttempts, BootSelector, NodeState, RemoteNode};
+use crate::node::{BootAttempts, NodeState, RemoteNode};
 use crate::rollout::{
     ChangeImpact, NodeChange, Rollout, RolloutContext, RolloutOutcome, RolloutProgress,
 };
 use crate::{advice, kept_files, updates};
-use imgbuild_base::{AnyError, Epoch, Failure, Untrusted, with_causes};
+use imgbuild_base::{AnyError, Epoch, Untrusted, with_causes};
 use imgbuild_cluster::{ETCD_USERS, trust};
 use std::cell::Cell;
 use std::io;
@@ -76,23 +76,6 @@ fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
 fn forbids_fallback(changes: &NodeChanges) -> bool {
     let is_shared = |path: &String| path.starts_with(trust::DIR) || path == ETCD_USERS;
     !changes.credentials.taken_away.is_empty() || changes.files.iter().any(is_shared)
-}
-
-pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyError> {
-    let is_risky = |plan: &&NodePlan<'_>| {
-        plan.changes.other_kernel && plan.state.loader == BootSelector::Firmware
-    };
-    let Some(risky) = plans.iter().find(is_risky) else {
-        return Ok(());
-    };
-    let error = Failure::Cluster.error(format!(
-        "{} would boot a new kernel, and a Raspberry Pi cannot roll back from a kernel that hangs early in boot",
-        risky.name()
-    ));
-    Err(error.hint(
-        "pass --allow-kernel-change to accept that. One node is changed at a time; if the first does not \
-         come back, you can repair its card in a minute: see \"Another kernel\" in docs/cards.md",
-    ))
 }
 
 pub(super) struct NodeDeploy<'a, 'd> {

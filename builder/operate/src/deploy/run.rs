@@ -1,14 +1,13 @@
 //! Runs a deploy, from the request to the report.
 
-use super::boot_chain::SignerChange;
 use super::ca_restart::RefusedPeers;
 use super::comparison::AbandonedTrial;
 use super::gateway::warn_about_first_users;
 use super::plan::DeployPlanner;
-use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
+use super::rollout::{DeployRollout, RolloutRecorder};
 use super::{
     DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location,
-    regressions, space,
+    obstacle, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
@@ -255,20 +254,15 @@ fn plan_and_apply(
     }
     warn_about_first_users(&request.project.recipe, &planned, events)?;
     note_renewals(&planned, events);
-    let (mut nodes, doubts) = describe_plans(request, options.goal, &planned, &survey);
+    let (mut nodes, doubts) = describe_plans(request, options.goal, &planned);
     report(OperationStage::Planned(&nodes));
     doubts.iter().for_each(|doubt| events.warn(doubt));
-    if options.goal == DeployGoal::Built {
-        regressions::check(request, options, &planned, &survey)?;
-    }
+    obstacle::check(&planned, options, events)?;
     let cx = access.rollout_context(request, &options.rollout);
     check_data_in_ram(cx, &planned, options)?;
     let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
     space::check(uploads.map(|upload| &upload.placement))?;
     if !options.dry_run {
-        if !options.may_change_kernel {
-            refuse_new_pi_kernel(&planned)?;
-        }
         if !doubts.is_empty() {
             (callbacks.consent)()?;
         }
@@ -342,22 +336,18 @@ pub(super) fn create_planner<'a>(
     options: &DeployOptions,
 ) -> DeployPlanner<'a> {
     DeployPlanner {
+        request,
         recipe: &request.project.recipe,
         addresses: &access.addresses,
         keys: &access.keys,
         secret: &access.secret,
         cas: &access.cas,
-        resources: &request.resources,
         survey,
         looks_only: options.dry_run,
         always_reboots: options.always_reboot,
         patience: match options.goal {
             DeployGoal::Certificates => RENEW_SSH_TIMEOUT,
             DeployGoal::Built | DeployGoal::Before => FIRST_BOOT_TIMEOUT,
-        },
-        signer_change: match request.lock.keys().boot {
-            Some(key) if key.unfinished => SignerChange::Allow,
-            _ => SignerChange::Refuse,
         },
         events: &request.events,
     }
@@ -410,17 +400,12 @@ pub(super) fn describe_plans(
     request: &BuildRequest,
     goal: DeployGoal,
     planned: &[NodePlan<'_>],
-    survey: &Survey,
 ) -> (Vec<NodeReport>, Vec<String>) {
-    let mut nodes: Vec<NodeReport> = planned.iter().map(NodePlan::report).collect();
+    let nodes: Vec<NodeReport> = planned.iter().map(NodePlan::report).collect();
     let doubts = match goal {
         DeployGoal::Certificates => Vec::new(),
         DeployGoal::Before => doubts::check_rollback(planned),
         DeployGoal::Built => {
-            for (node, plan) in nodes.iter_mut().zip(planned) {
-                node.gets_older_lock =
-                    regressions::describe_older_lock(request, plan, survey).is_some();
-            }
             let removed_disks = planned.iter().filter_map(|plan| {
                 let mut nodes = request.project.recipe.nodes.iter();
                 let node = nodes.find(|node| node.name.as_str() == plan.name())?;

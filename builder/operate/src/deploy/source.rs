@@ -1,5 +1,6 @@
 //! Where a node's next generation comes from.
 
+use super::accounts;
 use super::new_generation::NewGeneration;
 use super::renewal::{self, Renewal};
 use crate::node::{NodeState, RemoteNode};
@@ -28,8 +29,7 @@ impl DeploySource<'_> {
 
     /// Returns when the first of the build's certificates for this node expires.
     pub(super) fn certificates_until(&self) -> Option<Epoch> {
-        let text = std::str::from_utf8(self.system()?.own.file(CERTIFICATES_UNTIL)?).ok()?;
-        text.trim().parse().ok().map(Epoch::from_u32)
+        read_certificates_until(self.system()?)
     }
 
     /// Returns the generation to install on a node in this `state`.
@@ -39,7 +39,10 @@ impl DeploySource<'_> {
         state: &NodeState,
     ) -> Result<NewGeneration, AnyError> {
         match self {
-            Self::Built(system) => NewGeneration::from_system(system, state),
+            Self::Built(system) => {
+                accounts::check(system, state)?;
+                NewGeneration::from_system(system, state)
+            }
             Self::Renewed(system, renewal) => {
                 let running = renewal::running_generation(system, state)?;
                 Ok(NewGeneration::renewed(running, renewal, state))
@@ -50,6 +53,11 @@ impl DeploySource<'_> {
             },
         }
     }
+}
+
+pub(super) fn read_certificates_until(system: &NodeSystem) -> Option<Epoch> {
+    let text = std::str::from_utf8(system.own.file(CERTIFICATES_UNTIL)?).ok()?;
+    text.trim().parse().ok().map(Epoch::from_u32)
 }
 
 /// A node that receives a generation, in the state that the plan found.

@@ -75,30 +75,46 @@ pub fn check_versions(
     survey: &Survey,
 ) -> Result<(), VersionChangeError> {
     for node in nodes {
-        let Some((member, to)) = node.member().zip(find_locked_version(node, lock)) else {
-            continue;
-        };
         let name = node.name.as_str();
-        let checked = match survey.responding().find(|(it, _)| it.name == name) {
-            Some((_, status)) => check(status, to),
+        match survey.responding().find(|(it, _)| it.name == name) {
+            Some((_, status)) => check_node(node, lock, Some(status))?,
             // A member that is down has its data in the cluster's format, or has to catch up with it.
-            None => survey
-                .responding()
-                .try_for_each(|(_, status)| match check(status, to) {
+            None => survey.responding().try_for_each(|(_, status)| {
+                check_with(node, lock, |to| match check(status, to) {
                     error @ Err(VersionChangeError::Back { .. }) => error,
                     _ => Ok(()),
-                }),
-        };
-        checked.map_err(|error| match error {
-            VersionChangeError::Back { from, .. } | VersionChangeError::TooFar { from, .. }
-                if member.etcd.source == EtcdSource::Debian =>
-            {
-                VersionChangeError::Debian { from, to }
-            }
-            error => error,
-        })?;
+                })
+            })?,
+        }
     }
     Ok(())
+}
+
+/// Checks that a member with this `status`, if it has one, can change to the lock's version.
+pub(super) fn check_node(
+    node: &Node,
+    lock: &Lock,
+    status: Option<&EndpointStatus>,
+) -> Result<(), VersionChangeError> {
+    check_with(node, lock, |to| status.map_or(Ok(()), |it| check(it, to)))
+}
+
+fn check_with(
+    node: &Node,
+    lock: &Lock,
+    check: impl Fn(EtcdVersion) -> Result<(), VersionChangeError>,
+) -> Result<(), VersionChangeError> {
+    let Some((member, to)) = node.member().zip(find_locked_version(node, lock)) else {
+        return Ok(());
+    };
+    check(to).map_err(|error| match error {
+        VersionChangeError::Back { from, .. } | VersionChangeError::TooFar { from, .. }
+            if member.etcd.source == EtcdSource::Debian =>
+        {
+            VersionChangeError::Debian { from, to }
+        }
+        error => error,
+    })
 }
 
 /// Checks that a member with this `status` can change to version `to`.

@@ -1,18 +1,17 @@
 //! Compares the files of two systems.
 
+use super::lines::{MaskedText, list_changed_lines};
 use imgbuild_base::{AnyError, Entry, Failure, Kind, Tree, TreePath};
 use imgbuild_engine::images::layout::{LayerFile, SharedContent};
-use imgbuild_engine::preview::{MaskedLayer, Preview};
+use imgbuild_engine::preview::MaskedLayer;
 use imgbuild_formats::boot_partition::{ARTIFACT_LAYER_PREFIX, PUBLIC_FILES_LAYER};
 use imgbuild_formats::squashfs::{self, ReadLimits};
-use imgbuild_recipe::resolved::Node;
 use rayon::prelude::*;
-use similar::{ChangeTag, TextDiff};
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 /// Larger files are treated like binary ones.
-const LARGEST_TEXT: u64 = 256 << 10;
+const LARGEST_TEXT: usize = 256 << 10;
 
 /// The part of a system that a file is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,6 +22,7 @@ pub enum FilePlace {
     /// The packages, the kernel's modules, and etcd.
     System,
     BootPartition,
+    Admin,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,67 +46,80 @@ pub struct FileState {
     pub mode: u16,
     pub uid: u32,
     pub gid: u32,
-    /// In bytes. `None` unless it is a file that everyone may read, because the size of a private file
-    /// may be the length of a password.
+    /// In bytes. `None` unless it is a file with nothing to hide, because the size may give away the length of
+    /// a password.
     pub size: Option<u64>,
 }
 
-impl FileState {
-    fn of(entry: &Entry) -> Self {
-        let (kind, size) = match &entry.kind {
-            Kind::Symlink(target) => (format!("a link to {target}"), None),
-            Kind::File(body) => (
-                entry.kind.describe().to_owned(),
-                Some(body.bytes().len() as u64),
-            ),
-            other => (other.describe().to_owned(), None),
-        };
-        Self {
-            kind,
-            mode: entry.meta.mode,
-            uid: entry.meta.uid,
-            gid: entry.meta.gid,
-            size: size.filter(|_| entry.meta.mode & 0o004 != 0),
-        }
-    }
+/// The parts of a file that may be shown.
+struct FileView<'a> {
+    state: FileState,
+    text: Option<MaskedText<'a>>,
 }
 
-/// A node's masked layers in both states, each composed on first use.
+/// The masked layers of both states, each composed on first use.
 pub(super) struct MaskedPair<'a> {
-    states: [&'a Preview<'a>; 2],
-    nodes: [&'a Node; 2],
-    layers: [OnceCell<Option<MaskedLayer>>; 2],
+    compose: &'a dyn Fn(usize) -> Option<MaskedLayer<'a>>,
+    layers: [OnceCell<Option<MaskedLayer<'a>>>; 2],
 }
 
 impl<'a> MaskedPair<'a> {
-    pub(super) fn new(states: [&'a Preview<'a>; 2], nodes: [&'a Node; 2]) -> Self {
+    /// If `compose` has no layer for a side, all of its files are private.
+    pub(super) fn new(compose: &'a dyn Fn(usize) -> Option<MaskedLayer<'a>>) -> Self {
         let layers = Default::default();
-        Self {
-            states,
-            nodes,
-            layers,
-        }
+        Self { compose, layers }
     }
 
-    /// Returns `None` if the file may not be shown, or if that cannot be found out.
-    fn text(
+    fn view<'e>(
         &self,
         side: usize,
         place: FilePlace,
         path: &TreePath,
-        entry: &Entry,
-    ) -> Option<String> {
-        let is_small =
-            matches!(&entry.kind, Kind::File(body) if body.bytes().len() as u64 <= LARGEST_TEXT);
-        let compose = || self.states[side].masked_layer(self.nodes[side]).ok();
-        let layer = is_small
-            .then(|| self.layers[side].get_or_init(compose))?
-            .as_ref()?;
-        match place {
-            FilePlace::Node => layer.text(path),
-            FilePlace::Content if layer.find(path).is_some() => layer.text(path),
-            _ => layer.shared_text(entry, place == FilePlace::System),
+        entry: &'e Entry,
+    ) -> FileView<'e> {
+        let layer = self.layers[side].get_or_init(|| (self.compose)(side));
+        let is_own = |layer: &MaskedLayer<'_>| match place {
+            FilePlace::Node | FilePlace::Admin => true,
+            FilePlace::Content => layer.find(path).is_some(),
+            FilePlace::System | FilePlace::BootPartition => false,
+        };
+        let is_from_package = place == FilePlace::System;
+        let layer = layer.as_ref().filter(|layer| {
+            if is_own(layer) {
+                !layer.is_private(path)
+            } else {
+                !layer.is_shared_private(entry, is_from_package)
+            }
+        });
+        let mut state = FileState {
+            kind: entry.kind.describe().to_owned(),
+            mode: entry.meta.mode,
+            uid: entry.meta.uid,
+            gid: entry.meta.gid,
+            size: None,
+        };
+        let mut text = None;
+        match (&entry.kind, layer) {
+            (Kind::Symlink(target), Some(layer)) => {
+                state.kind = format!("a link to {}", layer.redact(target));
+            }
+            (Kind::File(body), Some(layer)) => {
+                let bytes = body.bytes();
+                let real = str::from_utf8(bytes).ok();
+                text = real.filter(|it| it.len() <= LARGEST_TEXT).and_then(|real| {
+                    let masked = if is_own(layer) {
+                        layer.text(path)?
+                    } else {
+                        layer.shared_text(entry, is_from_package)?
+                    };
+                    Some(MaskedText { real, masked })
+                });
+                let is_whole = text.as_ref().is_none_or(|text| text.real == text.masked);
+                state.size = (is_whole && state.mode & 0o004 != 0).then_some(bytes.len() as u64);
+            }
+            _ => {}
         }
+        FileView { state, text }
     }
 }
 
@@ -133,17 +146,18 @@ impl SharedChanges {
         Ok(Self(changed))
     }
 
-    /// Describes these changes, after those between two node layers.
-    pub(super) fn describe(
-        &self,
-        [old, new]: &[Tree; 2],
-        masked: &MaskedPair<'_>,
-    ) -> Vec<FileChange> {
-        let own = list_changed(FilePlace::Node, [old, new]);
-        (own.iter().chain(&self.0))
-            .map(|entry| describe_change(entry, masked))
-            .collect()
+    pub(super) fn describe(&self, masked: &MaskedPair<'_>) -> impl Iterator<Item = FileChange> {
+        self.0.iter().map(|entry| describe_change(entry, masked))
     }
+}
+
+pub(super) fn describe_changes(
+    place: FilePlace,
+    trees: [&Tree; 2],
+    masked: &MaskedPair<'_>,
+) -> Vec<FileChange> {
+    let changed = list_changed(place, trees).into_iter();
+    changed.map(|it| describe_change(&it, masked)).collect()
 }
 
 fn place_of(layer: &LayerFile) -> FilePlace {
@@ -191,8 +205,9 @@ fn list_changed(place: FilePlace, trees: [&Tree; 2]) -> Vec<ChangedEntry> {
         .iter()
         .flat_map(|tree| tree.iter().map(|(path, _)| path))
         .collect();
+    let permissions = |entry: &Entry| (entry.meta.mode, entry.meta.uid, entry.meta.gid);
     let is_changed = |path: &&TreePath| match trees.map(|tree| tree.get(path)) {
-        [Some(old), Some(new)] => old.kind != new.kind || FileState::of(old) != FileState::of(new),
+        [Some(old), Some(new)] => old.kind != new.kind || permissions(old) != permissions(new),
         _ => trees.iter().all(|tree| tree.below(path).next().is_none()),
     };
     let entries = |path: &TreePath| {
@@ -208,30 +223,21 @@ fn list_changed(place: FilePlace, trees: [&Tree; 2]) -> Vec<ChangedEntry> {
 fn describe_change((place, path, entries): &ChangedEntry, masked: &MaskedPair<'_>) -> FileChange {
     let [old, new] = entries.each_ref().map(Option::as_ref);
     let has_new_content = old.map(|entry| &entry.kind) != new.map(|entry| &entry.kind);
-    let text = |side: usize| match &entries[side] {
-        Some(entry) => masked.text(side, *place, path, entry),
-        None => Some(String::new()),
+    let views = [0, 1].map(|side| Some(masked.view(side, *place, path, entries[side].as_ref()?)));
+    let text = |side: usize| match &views[side] {
+        Some(view) => view.text.clone(),
+        None => Some(MaskedText::default()),
     };
-    let texts = has_new_content.then(|| text(0).zip(text(1))).flatten();
+    let lines = text(0)
+        .zip(text(1))
+        .map(|(old, new)| list_changed_lines(&old, &new));
+    let [old, new] = views.map(|view| Some(view?.state));
     FileChange {
         place: *place,
         path: path.to_string(),
-        old: old.map(FileState::of),
-        new: new.map(FileState::of),
+        old,
+        new,
         has_new_content,
-        lines: texts
-            .map(|(old, new)| list_changed_lines(&old, &new))
-            .unwrap_or_default(),
+        lines: lines.unwrap_or_default(),
     }
-}
-
-fn list_changed_lines(old: &str, new: &str) -> Vec<String> {
-    let diff = TextDiff::from_lines(old, new);
-    let changes = diff
-        .iter_all_changes()
-        .filter(|change| change.tag() != ChangeTag::Equal);
-    let line = |change: similar::Change<&str>| {
-        format!("{}{}", change.tag(), change.value().trim_end_matches('\n'))
-    };
-    changes.map(line).collect()
 }

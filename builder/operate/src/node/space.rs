@@ -71,7 +71,7 @@ pub enum QuotaLimit {
 }
 
 /// Sizes are in bytes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EtcdDisk {
     /// A directory of etcd on the file system.
     pub dir: String,

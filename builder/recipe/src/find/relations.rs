@@ -50,7 +50,14 @@ pub(crate) fn cluster_name(path: &Path) -> Option<String> {
     name.filter(|_| has_nodes)
 }
 
-/// Returns the files that `path` extends or includes.
+/// Returns the files that the one at `path` extends or includes, without reading those.
+pub fn list_references(path: &Path) -> Vec<PathBuf> {
+    let table = input::read_to_string(path)
+        .ok()
+        .and_then(|it| it.parse().ok());
+    referenced_files(path, &table.unwrap_or_default())
+}
+
 fn referenced_files(path: &Path, table: &Table) -> Vec<PathBuf> {
     let nodes = table.get("node").and_then(Value::as_array);
     let of_nodes = nodes.into_iter().flatten().map(|node| node.get("include"));

@@ -43,6 +43,11 @@ impl Vars {
         }
     }
 
+    /// Replaces each value, at any depth, for which `replacement` returns one.
+    pub(crate) fn replace(&mut self, replacement: &dyn Fn(&Var) -> Option<Var>) {
+        self.0.values_mut().for_each(|it| it.replace(replacement));
+    }
+
     /// Adds the `inherited` variables that are not set here. As with `extends`, tables are merged
     /// key by key, and arrays are not. An overridden key keeps its position.
     pub(crate) fn with_inherited(self, inherited: &Self) -> Self {
@@ -61,6 +66,15 @@ impl Vars {
 }
 
 impl Var {
+    fn replace(&mut self, replacement: &dyn Fn(&Self) -> Option<Self>) {
+        match (replacement(self), self) {
+            (Some(new), old) => *old = new,
+            (None, Self::List(items)) => items.iter_mut().for_each(|it| it.replace(replacement)),
+            (None, Self::Table(vars)) => vars.replace(replacement),
+            (None, _) => {}
+        }
+    }
+
     fn mask(&mut self, is_secret: bool, kept: &[String]) {
         match self {
             Self::Text(text) if is_secret && !kept.contains(text) => HIDDEN.clone_into(text),

@@ -1,0 +1,164 @@
+//! The inputs that git does not show to a reviewer, because it ignores them or filters them.
+
+use super::HIDDEN;
+use super::git::find_filtered;
+use super::revision::RecipeState;
+use crate::output::gitignore::{PrivateFile, find_checkout, is_ignored_by_git};
+use crate::project::inputs::InputKind;
+use imgbuild_base::{Failure, input};
+use imgbuild_cluster::RecipeFiles;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::values::Var;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use toml::Value;
+
+/// A shorter text may be part of any line.
+const MIN_PART_LENGTH: usize = 4;
+
+#[derive(Debug)]
+pub(super) struct PrivateSources {
+    state: RecipeState,
+    filtered: BTreeSet<PathBuf>,
+    /// The values of the variables that private parts of the recipe set.
+    variables: BTreeSet<String>,
+    /// Each line of any value that private files add to others.
+    texts: BTreeSet<String>,
+}
+
+impl PrivateSources {
+    pub(super) fn find(state: &RecipeState, sources: &RecipeFiles) -> Self {
+        let project = &state.project;
+        let parts = Vec::from_iter(project.list_recipe_files().into_iter().map(PathBuf::from));
+        let inputs = project.list_inputs().into_iter();
+        let files = inputs.filter(|(_, kind)| *kind == InputKind::File);
+        let files = files
+            .map(|(path, _)| path)
+            .chain(sources.list_tree_entries());
+        let files = files.map(|path| project.resolve_path(&path));
+        let located = files.chain(parts.clone()).flat_map(|it| locate(state, &it));
+        let mut private = Self {
+            filtered: list_filtered(located),
+            state: state.clone(),
+            variables: BTreeSet::new(),
+            texts: BTreeSet::new(),
+        };
+        for part in parts {
+            if let Some(table) = private.read(&part).and_then(|text| text.parse().ok()) {
+                private.add_value(&Value::Table(table), false);
+            }
+        }
+        for list in project
+            .recipe
+            .snapshots
+            .iter()
+            .flat_map(|it| &it.recipients)
+        {
+            let text = private.read(&project.resolve_path(&list.to_string()));
+            private.add_text(&text.unwrap_or_default());
+        }
+        private
+    }
+
+    pub(super) fn contains(&self, file: &Path) -> bool {
+        let revision = self.state.revision.as_ref();
+        let is_borrowed = |path: &Path| revision.is_some_and(|it| it.borrowed.contains(path));
+        self.is_filtered(file)
+            || locate(&self.state, file)
+                .any(|path| is_borrowed(&path) || is_ignored_by_git(PrivateFile::File(&path)))
+    }
+
+    pub(super) fn is_filtered(&self, file: &Path) -> bool {
+        locate(&self.state, file).any(|path| self.filtered.contains(&path))
+    }
+
+    /// Returns a file's text if it is private.
+    fn read(&self, file: &Path) -> Option<String> {
+        let text = self.contains(file).then(|| input::read_to_string(file));
+        text?.ok()
+    }
+
+    fn add_value(&mut self, value: &Value, is_variable: bool) {
+        let text = match value {
+            Value::String(text) => text.replace("\r\n", "\n"),
+            Value::Array(items) => {
+                return items.iter().for_each(|it| self.add_value(it, is_variable));
+            }
+            Value::Table(table) => {
+                for (key, inner) in table {
+                    self.add_value(inner, is_variable || key == "vars");
+                }
+                return;
+            }
+            Value::Boolean(_) => return,
+            Value::Integer(_) | Value::Float(_) | Value::Datetime(_) => value.to_string(),
+        };
+        self.add_text(&text);
+        self.variables.extend(is_variable.then_some(text));
+    }
+
+    fn add_text(&mut self, text: &str) {
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        self.texts.extend(lines.map(str::to_owned));
+    }
+
+    /// Replaces the private variables, since a template may encode them. Numbers differ for each `variant`.
+    pub(super) fn mask_variables(&self, recipe: &mut Recipe, variant: u8) {
+        recipe.replace_vars(&|value| {
+            let (text, stand_in) = match value {
+                Var::Text(text) => (text.clone(), Var::Text(HIDDEN.to_owned())),
+                Var::Integer(number) => (number.to_string(), Var::Integer(variant.into())),
+                Var::Float(number) => (number.to_string(), Var::Integer(variant.into())),
+                Var::Flag(_) | Var::List(_) | Var::Table(_) => return None,
+            };
+            self.variables.contains(&text).then_some(stand_in)
+        });
+    }
+
+    /// Replaces the private values in a line.
+    pub(super) fn redact(&self, line: &str) -> String {
+        if self.texts.contains(line.trim()) {
+            return line.replacen(line.trim(), HIDDEN, 1);
+        }
+        let parts = self.texts.iter().filter(|it| it.len() >= MIN_PART_LENGTH);
+        let mut found = Vec::from_iter(parts.filter(|part| line.contains(*part)));
+        // One may be inside another.
+        found.sort_by_key(|part| std::cmp::Reverse(part.len()));
+        (found.iter()).fold(line.to_owned(), |line, part| line.replace(*part, HIDDEN))
+    }
+}
+
+/// Returns the paths in the checkout of a file, and of its target if it is a link.
+fn locate(state: &RecipeState, file: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let target = file.is_symlink().then(|| fs_err::canonicalize(file).ok());
+    let target = target.flatten().map(|target| state.locate(&target));
+    [state.locate(file)].into_iter().chain(target)
+}
+
+/// Whether git ignores one of the recipe's inputs, which need not exist.
+pub(super) fn is_ignored(state: &RecipeState, input: &str, kind: InputKind) -> bool {
+    locate(state, &state.project.resolve_path(input)).any(|path| {
+        is_ignored_by_git(match kind {
+            InputKind::Tree => PrivateFile::Directory(&path),
+            _ => PrivateFile::File(&path),
+        })
+    })
+}
+
+fn list_filtered(files: impl Iterator<Item = PathBuf>) -> BTreeSet<PathBuf> {
+    let mut checkouts = BTreeMap::<PathBuf, Vec<PathBuf>>::new();
+    for file in files {
+        if let Some(top) = find_checkout(&file) {
+            checkouts.entry(top).or_default().push(file);
+        }
+    }
+    let find = |(top, files): (PathBuf, Vec<PathBuf>)| {
+        match find_filtered(&top, files.iter().map(PathBuf::as_path)) {
+            Ok(filtered) => filtered,
+            // Without git, nothing has been decrypted.
+            Err(error) if error.class().failure == Failure::Other => BTreeSet::new(),
+            Err(_) => files.into_iter().collect(),
+        }
+    };
+    checkouts.into_iter().flat_map(find).collect()
+}

@@ -1,0 +1,98 @@
+//! `deploy --dry-run` on the cluster with a past judges the forecast of `diff`.
+
+use crate::support::fixtures::inputs::replace_in;
+use crate::support::nodes::past::Past;
+use crate::support::program::json_output::message;
+use serde_json::Value;
+
+/// Each replaces a text in the recipe. It has the effect of its deploy, or else words of the obstacle.
+const EDITS: [(&str, &str, &str); 14] = [
+    ("[image]\n", "[image]\n# A comment.\n", "nothing"),
+    ("[image]\n", "[image]\nsize = '3G'\n", "nothing"),
+    ("'/app/*'", "'/app/*', '/more/*'", "certificates"),
+    (
+        "[etcd]\n",
+        "[pki]\nkey = 'rsa-2048'\n[etcd]\n",
+        "certificates",
+    ),
+    ("[etcd]\n", "[etcd]\nsnapshot_count = 7000\n", "etcd"),
+    (
+        "[etcd]\n",
+        "[[file]]\npath = '/etc/a'\ncontent = 'a'\nrestart = []\n[etcd]\n",
+        "restart",
+    ),
+    (
+        "[etcd]\n",
+        "[[unit]]\nname = 'a.service'\nwanted_by = ['multi-user.target']\n\
+         content = \"[Service]\\nExecStart=sleep 1d\"\n[etcd]\n",
+        "restart",
+    ),
+    (
+        "[etcd]\n",
+        "[[file]]\npath = '/etc/a'\ncontent = 'a'\n[etcd]\n",
+        "restart",
+    ),
+    (
+        "[etcd]\n",
+        "[kernel]\nargs = ['probe=1']\n[etcd]\n",
+        "restart",
+    ),
+    (
+        "[image]\n",
+        "[image]\nencrypt = 'key'\n",
+        "`image.encrypt` has changed",
+    ),
+    (
+        "[image]\n",
+        "[image]\nsecure_boot = 'own'\n",
+        "`image.secure_boot` has changed",
+    ),
+    (
+        "[etcd]\n",
+        "[pki]\nauthority_key = 'ed25519'\n[etcd]\n",
+        "would trust only a CA",
+    ),
+    (
+        "[etcd]\n",
+        "[[disk]]\nname = 'ssd'\npath = '/var/lib/etcd'\n[etcd]\n",
+        "on a new disk",
+    ),
+    (
+        "name = \"etcd-1\"\n",
+        "name = \"etcd-1\"\nmember = false\n",
+        "would remove its etcd",
+    ),
+];
+
+#[test]
+fn diff_agrees_with_a_dry_run() {
+    let past = Past::start(2);
+    past.undo_unlocked_edit();
+    for (old, new, expected) in EDITS {
+        eprintln!("== {new}");
+        replace_in(&past.recipe, old, new);
+        past.type_command("imgbuild check NAME >/dev/null 2>&1 || imgbuild lock NAME");
+        let run = |line: &str| -> Value {
+            let output = past.try_command(&format!("imgbuild {line} --json"));
+            let printed = String::from_utf8(output.stdout).unwrap();
+            message(printed.lines().next_back().unwrap())["data"].clone()
+        };
+        let (diff, plan) = (run("diff NAME"), run("deploy NAME --dry-run"));
+        let forecasts = diff["nodes"].as_array().unwrap();
+        let mut obstacles = forecasts
+            .iter()
+            .flat_map(|it| it["obstacles"].as_array().unwrap());
+        if let Some(obstacle) = obstacles.next() {
+            assert_eq!(obstacle["text"], plan["text"]);
+            assert!(plan["text"].as_str().unwrap().contains(expected), "{plan}");
+        } else {
+            for (index, forecast) in forecasts.iter().enumerate() {
+                assert_eq!(forecast["effect"], expected);
+                for key in ["effect", "reboots", "units", "reboot_causes"] {
+                    assert_eq!(forecast[key], plan["nodes"][index][key], "{key} of {plan}");
+                }
+            }
+        }
+        past.type_command("git checkout --quiet .");
+    }
+}
