@@ -23,7 +23,7 @@ path = 'notes'
 template = 'template.private'
 ";
 
-const PART: &str = "\u{feff}[vars]\r\nword = 'planted42-var'\r\npin = 87654321\r\n\
+const PART: &str = "\u{feff}[vars]\r\nword = 'planted42-var'\r\npin = 87654321\r\nby.planted42-key = true\r\n\
                     [[file]]\r\npath = '/etc/part'\r\ncontent = \"\"\"\r\nplanted42-content\r\n\"\"\"\r\n";
 
 fn find_file<'a>(diff: &'a Value, path: &str) -> &'a Value {
@@ -60,7 +60,7 @@ fn ignored_files_show_only_their_paths() {
         ("tree/env.private", "planted42-tree\n"),
         (
             "rendered.j2",
-            "1 {{ vars.word | b64encode }}\n1 {{ vars.pin + 1 }}\n1\n",
+            "1 {{ vars.word | b64encode }}\n1 {{ vars.pin + 1 }} {{ vars.by | first }}\n1\n",
         ),
         ("template.private", "planted42-template\n"),
         ("target.private", "planted42-target\n"),

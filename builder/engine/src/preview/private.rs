@@ -87,6 +87,10 @@ impl PrivateSources {
             Value::Table(table) => {
                 for (key, inner) in table {
                     self.add_value(inner, is_variable || key == "vars");
+                    // A template can list the keys of a variable that is a table.
+                    let keys = inner.as_table().filter(|_| is_variable).into_iter();
+                    keys.flat_map(toml::Table::keys)
+                        .for_each(|it| self.add_text(it));
                 }
                 return;
             }

@@ -164,6 +164,7 @@ fn compare_states(
         let new = PreviewRequest::for_node_layers(new, options)?;
         let obstacle = compare_node_layers(old, &new, &mut diff, options).err();
         unlocked.obstacle = obstacle.map(|error| format!("{error:#}"));
+        unlocked.lines = unlocked.lines.iter().map(|it| new.redact(it)).collect();
         diff.unlocked = Some(unlocked);
         return Ok(diff);
     }

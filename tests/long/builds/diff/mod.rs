@@ -103,7 +103,7 @@ impl Site {
         let build = || self.checkout.imgbuild("build --out out");
         self.checkout.sh("rm -rf out");
         if run(&mut build()).status.code() == Some(4) {
-            must(&mut self.checkout.imgbuild("lock --allow-downgrade"));
+            must(&mut self.checkout.imgbuild("lock"));
         }
         must(&mut build());
         let out = self.checkout.path("out");
