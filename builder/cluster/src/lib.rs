@@ -104,7 +104,7 @@ pub use quorum::Quorum;
 pub use render::context::Scope;
 pub use rights::ETCD_USERS;
 pub use sources::{RecipeFiles, SourceEntry};
-pub use state::list_persistent_directories;
+pub use state::{INVENTORY as STATE_INVENTORY, list_persistent_directories};
 pub use summary::ClusterSummary;
 pub use token_key::is_token_key;
 pub use unread_vars::find_unread_vars;

@@ -12,7 +12,7 @@ const EDITS: [(&str, &str, &str); 14] = [
     ("'/app/*'", "'/app/*', '/more/*'", "certificates"),
     (
         "[etcd]\n",
-        "[pki]\nkey = 'rsa-2048'\n[etcd]\n",
+        "[pki]\nkey = 'rsa-2048'\nauthority_key = 'p256'\n[etcd]\n",
         "certificates",
     ),
     ("[etcd]\n", "[etcd]\nsnapshot_count = 7000\n", "etcd"),

@@ -118,7 +118,8 @@ impl Cluster {
     fn imgbuild_at(&self, offset: &str, line: &str) -> Command {
         let mut faked = self.nodes.project_command("faketime");
         faked.args(["-m", "--exclude-monotonic", "-f", offset]);
-        let plain = self.nodes.imgbuild(line);
+        // The library that shortens pauses would displace faketime's.
+        let plain = self.nodes.imgbuild_in_real_time(line);
         faked.args(plain.get_args().skip_while(|word| *word != "--").skip(1));
         faked
     }

@@ -1,7 +1,7 @@
 //! `diff` shows that a hidden part has changed, and nothing that git keeps from a reviewer.
 
 use crate::support::fixtures::checkout::{Checkout, RECIPE};
-use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::inputs::{assert_says, sha256};
 use crate::support::{must, must_fail};
 use serde_json::Value;
 
@@ -105,6 +105,28 @@ fn ignored_files_show_only_their_paths() {
 
     checkout.sh(&format!("git checkout -q HEAD~ -- {RECIPE}"));
     assert_says(&checkout.diff_privately().0, &["etc/part (removed)"]);
+}
+
+#[test]
+fn ignored_repository_or_link_keeps_its_files_private() {
+    let (checkout, outside) = (
+        Checkout::new("", &[]),
+        Checkout::new("", &[("b", "planted42-b")]),
+    );
+    checkout.write("repository.private/a", "planted42-a");
+    let script = "git init -q repository.private; ln -s";
+    checkout.sh(&format!(
+        "{script} {} link.private",
+        outside.path("").display()
+    ));
+    checkout.append("[[file]]\npath = '/etc/a'\nsource = 'repository.private/a'\n");
+    checkout.append("[[file]]\npath = '/var/b'\nsource = 'link.private/b'\n");
+    let (text, _) = checkout.diff_privately();
+    assert_says(&text, &["etc/a (added)", "var/b (added)"]);
+    assert!(!text.contains(&sha256(&outside.path("b"))), "{text}");
+    checkout.commit();
+    let text = must(&mut checkout.imgbuild("diff --exit-code"));
+    assert_says(&text, &["link.private/b, repository.private/a"]);
 }
 
 #[test]

@@ -22,7 +22,7 @@ use std::fmt::Write as _;
 
 /// Describes the recipe's files that are copied at boot. Nothing reads it: it makes `deploy`
 /// restart the node for any change to them, even of a mode or a certificate.
-pub(crate) const INVENTORY: &str = "usr/lib/imgbuild/state-files";
+pub const INVENTORY: &str = "usr/lib/imgbuild/state-files";
 
 /// Lists the paths that automatic updates may lose, for the agent.
 pub(crate) const DISPOSABLE: &str = "usr/lib/imgbuild/disposable";

@@ -37,6 +37,14 @@ impl<'a> PrivateFile<'a> {
         let (Self::File(path) | Self::NewSecret(path) | Self::Directory(path)) = self;
         path
     }
+
+    pub(crate) const fn with_path(self, path: &Path) -> PrivateFile<'_> {
+        match self {
+            Self::File(_) => PrivateFile::File(path),
+            Self::NewSecret(_) => PrivateFile::NewSecret(path),
+            Self::Directory(_) => PrivateFile::Directory(path),
+        }
+    }
 }
 
 /// Whether the file is in a checkout that ignores it.

@@ -12,7 +12,7 @@ use crate::project::Project;
 use crate::project::private::PrivateInputs;
 use imgbuild_base::{AnyError, Entry, Failure, Kind, Tree, TreePath, credentials};
 use imgbuild_cluster::secrets::holds_secret;
-use imgbuild_cluster::{Composer, SHADOW};
+use imgbuild_cluster::{Composer, SHADOW, STATE_INVENTORY};
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node};
 use imgbuild_recipe::values::SourcePath;
 use std::collections::BTreeSet;
@@ -76,7 +76,12 @@ impl<'a> MaskedLayer<'a> {
         let units = units.map(|(path, content)| Section::of_file(path, content));
         let has_marks = |layer: &Tree, path: &str| holds_secret(layer, path);
         let mut layer = Self::new(source, variants, files.chain(units), has_marks);
-        layer.closed.extend(TreePath::new(SHADOW));
+        // The inventory has the digests of private files, which could confirm a guess.
+        layer.closed.extend(
+            [SHADOW, STATE_INVENTORY]
+                .into_iter()
+                .flat_map(TreePath::new),
+        );
         layer.has_answers = !node.system.base.debconf.is_empty();
         Ok(layer)
     }

@@ -5,7 +5,7 @@ use super::git::find_filtered;
 use super::revision::RecipeState;
 use crate::output::gitignore::{PrivateFile, find_checkout, is_ignored_by_git};
 use crate::project::inputs::InputKind;
-use imgbuild_base::{Failure, input};
+use imgbuild_base::{Failure, input, normalize_path};
 use imgbuild_cluster::RecipeFiles;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::values::Var;
@@ -64,8 +64,8 @@ impl PrivateSources {
         let revision = self.state.revision.as_ref();
         let is_borrowed = |path: &Path| revision.is_some_and(|it| it.borrowed.contains(path));
         self.is_filtered(file)
-            || locate(&self.state, file)
-                .any(|path| is_borrowed(&path) || is_ignored_by_git(PrivateFile::File(&path)))
+            || locate(&self.state, file).any(|path| is_borrowed(&path))
+            || is_ignored(&self.state, PrivateFile::File(file))
     }
 
     pub(super) fn is_filtered(&self, file: &Path) -> bool {
@@ -139,14 +139,33 @@ fn locate(state: &RecipeState, file: &Path) -> impl Iterator<Item = PathBuf> + u
     [state.locate(file)].into_iter().chain(target)
 }
 
-/// Whether git ignores one of the recipe's inputs, which need not exist.
-pub(super) fn is_ignored(state: &RecipeState, input: &str, kind: InputKind) -> bool {
-    locate(state, &state.project.resolve_path(input)).any(|path| {
-        is_ignored_by_git(match kind {
-            InputKind::Tree => PrivateFile::Directory(&path),
-            _ => PrivateFile::File(&path),
+/// Whether git ignores one of the recipe's files, which need not exist, or the file is in no checkout while the
+/// recipe is.
+pub(super) fn is_ignored(state: &RecipeState, file: PrivateFile<'_>) -> bool {
+    let recipe = state.project.path().map(|recipe| state.locate(recipe));
+    let top = recipe.ok().and_then(|recipe| find_checkout(&recipe));
+    let is_ignored = |path: &Path| match &top {
+        Some(top) => is_ignored_in(top, file.with_path(path)),
+        None => is_ignored_by_git(file.with_path(path)),
+    };
+    let is_loose = |path: &Path| top.is_some() && path.exists() && find_checkout(path).is_none();
+    let written = std::path::absolute(file.path()).unwrap_or_default();
+    is_ignored(&state.original_of(normalize_path(&written)))
+        || locate(state, file.path()).any(|path| is_ignored(&path) || is_loose(&path))
+}
+
+/// Whether git ignores the file, or a link or a repository on the way to it from the checkout `top`.
+pub(super) fn is_ignored_in(top: &Path, file: PrivateFile<'_>) -> bool {
+    let dirs = file.path().ancestors().skip(1);
+    let mut dirs = dirs.take_while(|dir| *dir != top && dir.starts_with(top));
+    is_ignored_by_git(file)
+        || dirs.any(|dir| {
+            if dir.is_symlink() {
+                is_ignored_by_git(PrivateFile::File(dir))
+            } else {
+                dir.join(".git").exists() && is_ignored_by_git(PrivateFile::Directory(dir))
+            }
         })
-    })
 }
 
 fn list_filtered(files: impl Iterator<Item = PathBuf>) -> BTreeSet<PathBuf> {

@@ -4,7 +4,8 @@
 
 use super::export::{Export, GitTree};
 use super::git::{Git, OTHER_WAY, split_records};
-use crate::output::gitignore::{PrivateFile, is_ignored_by_git};
+use super::private::is_ignored_in;
+use crate::output::gitignore::PrivateFile;
 use crate::output::{TemporaryDir, private_temp_dir};
 use crate::project::inputs::InputKind;
 use crate::project::{Project, source_tree};
@@ -56,9 +57,14 @@ impl RecipeState {
 
     /// Returns the path in the checkout that one of the recipe's files stands for.
     pub(super) fn locate(&self, file: &Path) -> PathBuf {
-        let file = resolve_dir(file).unwrap_or_else(|_| file.to_owned());
-        let original = self.revision.as_ref();
-        (original.and_then(|revision| revision.export.original_of(&file))).unwrap_or(file)
+        self.original_of(resolve_dir(file).unwrap_or_else(|_| file.to_owned()))
+    }
+
+    /// Like [`Self::locate`], for an absolute path whose links stay as they are.
+    pub(super) fn original_of(&self, file: PathBuf) -> PathBuf {
+        let revision = self.revision.as_ref();
+        let original = revision.and_then(|revision| revision.export.original_of(&file));
+        original.unwrap_or(file)
     }
 }
 
@@ -279,6 +285,6 @@ impl Revision {
     }
 
     fn is_beyond_git(&self, file: PrivateFile<'_>) -> bool {
-        !file.path().starts_with(&self.tree.top) || is_ignored_by_git(file)
+        !file.path().starts_with(&self.tree.top) || is_ignored_in(&self.tree.top, file)
     }
 }

@@ -4,6 +4,7 @@
 
 use super::private::{self, PrivateSources};
 use super::revision::RecipeState;
+use crate::output::gitignore::PrivateFile;
 use crate::project::inputs::InputKind;
 use crate::project::request::BuildRequest;
 use crate::project::{Project, ProjectError};
@@ -121,10 +122,12 @@ pub(super) fn find_upload_credentials(recipe: &Recipe) -> Option<&SourcePath> {
 pub fn list_unreadable(state: &RecipeState) -> BTreeSet<String> {
     let project = &state.project;
     let is_excused = |(path, kind): &(String, InputKind)| {
-        fs_err::File::open(project.resolve_path(path)).is_err()
+        let file = project.resolve_path(path);
+        fs_err::File::open(&file).is_err()
             && match kind {
                 InputKind::Secret => true,
-                InputKind::File | InputKind::Tree => private::is_ignored(state, path, *kind),
+                InputKind::File => private::is_ignored(state, PrivateFile::File(&file)),
+                InputKind::Tree => private::is_ignored(state, PrivateFile::Directory(&file)),
                 InputKind::Package | InputKind::GoModule => false,
             }
     };

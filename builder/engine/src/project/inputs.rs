@@ -34,7 +34,7 @@ impl Project {
             for path in system.trees() {
                 add(path, InputKind::Tree);
             }
-            for (_, path) in &system.base.sources {
+            for path in system.base.sources.values() {
                 add(path, InputKind::Package);
             }
             for path in (recipe.secrets.iter()).filter_map(|it| it.file(Some(&node.name))) {

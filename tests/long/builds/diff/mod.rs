@@ -143,7 +143,7 @@ impl Site {
         let text = fs_err::read_to_string(self.checkout.path(RECIPE)).unwrap();
         let text = text
             .replace(" = ", "=")
-            .replace("\n[", "\n# A comment.\n  [");
+            .replace("\n\n[", "\n# A comment.\n  [");
         self.checkout.write(RECIPE, &text.replace('\n', "\r\n"));
         must(&mut self.checkout.imgbuild("diff --exit-code"));
     }
