@@ -3,7 +3,9 @@
 use crate::support::fixtures::inputs::replace_in;
 use crate::support::nodes::past::Past;
 use crate::support::program::json_output::message;
+use crate::support::{imgbuild, must, run};
 use serde_json::Value;
+use std::process::Output;
 
 /// Each replaces a text in the recipe. It has the effect of its deploy, or else words of the obstacle.
 const EDITS: [(&str, &str, &str); 14] = [
@@ -64,6 +66,11 @@ const EDITS: [(&str, &str, &str); 14] = [
     ),
 ];
 
+fn read_result(output: &Output) -> Value {
+    let printed = str::from_utf8(&output.stdout).unwrap();
+    message(printed.lines().next_back().unwrap())["data"].clone()
+}
+
 #[test]
 fn diff_agrees_with_a_dry_run() {
     let past = Past::start(2);
@@ -71,13 +78,17 @@ fn diff_agrees_with_a_dry_run() {
     for (old, new, expected) in EDITS {
         eprintln!("== {new}");
         replace_in(&past.recipe, old, new);
-        past.type_command("imgbuild check NAME >/dev/null 2>&1 || imgbuild lock NAME");
-        let run = |line: &str| -> Value {
-            let output = past.try_command(&format!("imgbuild {line} --json"));
-            let printed = String::from_utf8(output.stdout).unwrap();
-            message(printed.lines().next_back().unwrap())["data"].clone()
+        // The nodes' network has no mirror.
+        let on_host = |verb: &str| {
+            let mut command = imgbuild();
+            command.arg(verb).arg(&past.recipe);
+            command
         };
-        let (diff, plan) = (run("diff NAME"), run("deploy NAME --dry-run"));
+        if !run(&mut on_host("check")).status.success() {
+            must(&mut on_host("lock"));
+        }
+        let diff = read_result(&run(on_host("diff").arg("--json")));
+        let plan = read_result(&past.try_command("imgbuild deploy NAME --dry-run --json"));
         let forecasts = diff["nodes"].as_array().unwrap();
         let mut obstacles = forecasts
             .iter()
