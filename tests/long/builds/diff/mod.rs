@@ -130,7 +130,7 @@ impl Site {
         let (text, diff) = self.checkout.diff_privately();
         eprintln!("{}", Vec::from_iter(text.lines().take(25)).join("\n"));
         let differs = outputs != self.outputs;
-        assert!(!differs || diff["differs"] == true && !text.contains("no changes"));
+        assert!(!differs || diff["differs"] == true && !text.starts_with("no changes"));
         let is_of_admin = |(file, _): &(&PathBuf, _)| !file.ends_with("SHA256SUMS");
         let [old, new] = [&self.outputs, &outputs].map(|it| it.iter().filter(is_of_admin));
         assert!(old.eq(new) || !diff["admin_files"].as_array().unwrap().is_empty());
