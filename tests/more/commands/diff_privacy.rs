@@ -1,6 +1,6 @@
 //! `diff` shows that a hidden part has changed, and nothing that git keeps from a reviewer.
 
-use crate::support::fixtures::checkout::{Checkout, RECIPE};
+use crate::support::fixtures::checkout::{Checkout, PLANTED, RECIPE};
 use crate::support::fixtures::inputs::{assert_says, sha256};
 use crate::support::{must, must_fail};
 use serde_json::Value;
@@ -127,6 +127,22 @@ fn ignored_repository_or_link_keeps_its_files_private() {
     checkout.commit();
     let text = must(&mut checkout.imgbuild("diff --exit-code"));
     assert_says(&text, &["link.private/b, repository.private/a"]);
+}
+
+#[test]
+fn error_in_a_private_file_is_left_to_check() {
+    let checkout = Checkout::new("", &[]);
+    checkout.add_filter();
+    checkout.write("a.private", "planted42 {{ unclosed");
+    checkout.write("part.crypt", "vars.word = planted42");
+    checkout.append("[[file]]\npath = '/etc/a'\ntemplate = 'a.private'\n");
+    for file in ["a.private", "part.crypt"] {
+        let error = must_fail(&mut checkout.imgbuild("diff"), 3);
+        assert_says(&error, &[file, "imgbuild check"]);
+        assert!(!error.contains(PLANTED), "{error}");
+        assert_says(&must_fail(&mut checkout.imgbuild("check"), 3), &[PLANTED]);
+        checkout.sh(&format!("sed -i \"1i include = ['part.crypt']\" {RECIPE}"));
+    }
 }
 
 #[test]

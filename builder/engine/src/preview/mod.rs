@@ -15,6 +15,7 @@ mod stand_ins;
 
 pub use keys::RecipeKeys;
 pub use masking::{HIDDEN, MaskedLayer};
+pub use private::find_quoted_file;
 pub use stand_ins::list_unreadable;
 
 use crate::graph::StepView;

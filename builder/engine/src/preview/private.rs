@@ -2,8 +2,9 @@
 
 use super::HIDDEN;
 use super::git::find_filtered;
-use super::revision::RecipeState;
+use super::revision::{Locator, RecipeState};
 use crate::output::gitignore::{PrivateFile, find_checkout, is_ignored_by_git};
+use crate::project::Project;
 use crate::project::inputs::InputKind;
 use imgbuild_base::{Failure, input, normalize_path};
 use imgbuild_cluster::RecipeFiles;
@@ -11,6 +12,7 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::values::Var;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use toml::Value;
 
 /// A shorter text may be part of any line.
@@ -20,6 +22,8 @@ const MIN_PART_LENGTH: usize = 4;
 pub(super) struct PrivateSources {
     state: RecipeState,
     filtered: BTreeSet<PathBuf>,
+    /// The answers of [`Self::contains`], which reads git's patterns. Most nodes have the same files.
+    known: Mutex<BTreeMap<PathBuf, bool>>,
     /// The values of the variables that private parts of the recipe set.
     variables: BTreeSet<String>,
     /// Each line of any value that private files add to others.
@@ -30,15 +34,11 @@ impl PrivateSources {
     pub(super) fn find(state: &RecipeState, sources: &RecipeFiles) -> Self {
         let project = &state.project;
         let parts = Vec::from_iter(project.list_recipe_files().into_iter().map(PathBuf::from));
-        let inputs = project.list_inputs().into_iter();
-        let files = inputs.filter(|(_, kind)| *kind == InputKind::File);
-        let files = files
-            .map(|(path, _)| path)
-            .chain(sources.list_tree_entries());
-        let files = files.map(|path| project.resolve_path(&path));
-        let located = files.chain(parts.clone()).flat_map(|it| locate(state, &it));
+        let files = parts.iter().cloned().chain(list_sources(project, sources));
+        let located = files.flat_map(|file| Vec::from_iter(state.locator().locate(&file)));
         let mut private = Self {
             filtered: list_filtered(located),
+            known: Mutex::default(),
             state: state.clone(),
             variables: BTreeSet::new(),
             texts: BTreeSet::new(),
@@ -61,15 +61,28 @@ impl PrivateSources {
     }
 
     pub(super) fn contains(&self, file: &Path) -> bool {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let answer = known.entry(file.to_owned());
+        *answer.or_insert_with(|| self.is_private(file))
+    }
+
+    fn is_private(&self, file: &Path) -> bool {
         let revision = self.state.revision.as_ref();
         let is_borrowed = |path: &Path| revision.is_some_and(|it| it.borrowed.contains(path));
         self.is_filtered(file)
-            || locate(&self.state, file).any(|path| is_borrowed(&path))
-            || is_ignored(&self.state, PrivateFile::File(file))
+            || self
+                .state
+                .locator()
+                .locate(file)
+                .any(|path| is_borrowed(&path))
+            || is_ignored(self.state.locator(), PrivateFile::File(file))
     }
 
     pub(super) fn is_filtered(&self, file: &Path) -> bool {
-        locate(&self.state, file).any(|path| self.filtered.contains(&path))
+        self.state
+            .locator()
+            .locate(file)
+            .any(|path| self.filtered.contains(&path))
     }
 
     /// Returns a file's text if it is private.
@@ -132,26 +145,53 @@ impl PrivateSources {
     }
 }
 
-/// Returns the paths in the checkout of a file, and of its target if it is a link.
-fn locate(state: &RecipeState, file: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    let target = file.is_symlink().then(|| fs_err::canonicalize(file).ok());
-    let target = target.flatten().map(|target| state.locate(&target));
-    [state.locate(file)].into_iter().chain(target)
+/// Returns the name of a private file that an error may quote, for a recipe that need not load.
+pub fn find_quoted_file(recipe: &str, error: &str) -> Option<PathBuf> {
+    let source = imgbuild_recipe::find(recipe, Path::new("")).ok()?;
+    let mut files = Vec::from_iter(source.list_files().into_iter().map(PathBuf::from));
+    let recipe = files.first()?.clone();
+    if let Ok(project) = Project::find(&recipe.to_string_lossy()) {
+        files.extend(list_sources(&project, &project.readable_sources()));
+    }
+    let is_named = |file: &Path| {
+        file.file_name()
+            .is_some_and(|it| error.contains(&*it.to_string_lossy()))
+    };
+    files.retain(|file| is_named(file) && file.is_file());
+    let locator = Locator {
+        recipe: Some(&recipe),
+        revision: None,
+    };
+    let filtered = list_filtered(files.iter().flat_map(|file| locator.locate(file)));
+    files.into_iter().find(|file| {
+        locator.locate(file).any(|path| filtered.contains(&path))
+            || *file != recipe && is_ignored(locator, PrivateFile::File(file))
+    })
+}
+
+/// Returns the files whose content nodes or the admin bundle get.
+fn list_sources(project: &Project, sources: &RecipeFiles) -> Vec<PathBuf> {
+    let inputs = project.list_inputs().into_iter();
+    let files = inputs.filter_map(|(path, kind)| (kind == InputKind::File).then_some(path));
+    let files = files.chain(sources.list_tree_entries());
+    files.map(|path| project.resolve_path(&path)).collect()
 }
 
 /// Whether git ignores one of the recipe's files, which need not exist, or the file is in no checkout while the
 /// recipe is.
-pub(super) fn is_ignored(state: &RecipeState, file: PrivateFile<'_>) -> bool {
-    let recipe = state.project.path().map(|recipe| state.locate(recipe));
-    let top = recipe.ok().and_then(|recipe| find_checkout(&recipe));
+pub(super) fn is_ignored(locator: Locator<'_>, file: PrivateFile<'_>) -> bool {
+    let recipe = locator.recipe.and_then(|it| locator.locate(it).next());
+    let top = recipe.and_then(|recipe| find_checkout(&recipe));
     let is_ignored = |path: &Path| match &top {
         Some(top) => is_ignored_in(top, file.with_path(path)),
         None => is_ignored_by_git(file.with_path(path)),
     };
     let is_loose = |path: &Path| top.is_some() && path.exists() && find_checkout(path).is_none();
     let written = std::path::absolute(file.path()).unwrap_or_default();
-    is_ignored(&state.original_of(normalize_path(&written)))
-        || locate(state, file.path()).any(|path| is_ignored(&path) || is_loose(&path))
+    let written = locator.original_of(normalize_path(&written));
+    let mut located = locator.locate(file.path());
+    is_ignored(&written)
+        || located.any(|path| path != written && is_ignored(&path) || is_loose(&path))
 }
 
 /// Whether git ignores the file, or a link or a repository on the way to it from the checkout `top`.

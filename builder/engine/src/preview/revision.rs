@@ -55,15 +55,32 @@ impl RecipeState {
         }
     }
 
-    /// Returns the path in the checkout that one of the recipe's files stands for.
-    pub(super) fn locate(&self, file: &Path) -> PathBuf {
-        self.original_of(resolve_dir(file).unwrap_or_else(|_| file.to_owned()))
+    pub(super) fn locator(&self) -> Locator<'_> {
+        Locator {
+            recipe: self.project.path().ok(),
+            revision: self.revision.as_deref(),
+        }
+    }
+}
+
+/// Finds the paths in the checkout that a recipe's files stand for.
+#[derive(Clone, Copy)]
+pub(super) struct Locator<'a> {
+    pub(super) recipe: Option<&'a Path>,
+    pub(super) revision: Option<&'a Revision>,
+}
+
+impl Locator<'_> {
+    /// Returns the path of a file, and that of its target if it is a link.
+    pub(super) fn locate(self, file: &Path) -> impl Iterator<Item = PathBuf> {
+        let target = file.is_symlink().then(|| fs_err::canonicalize(file).ok());
+        let paths = resolve_dir(file).into_iter().chain(target.flatten());
+        paths.map(move |path| self.original_of(path))
     }
 
-    /// Like [`Self::locate`], for an absolute path whose links stay as they are.
-    pub(super) fn original_of(&self, file: PathBuf) -> PathBuf {
-        let revision = self.revision.as_ref();
-        let original = revision.and_then(|revision| revision.export.original_of(&file));
+    /// For an absolute path whose links stay as they are.
+    pub(super) fn original_of(self, file: PathBuf) -> PathBuf {
+        let original = self.revision.and_then(|it| it.export.original_of(&file));
         original.unwrap_or(file)
     }
 }

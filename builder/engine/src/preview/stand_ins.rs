@@ -126,8 +126,10 @@ pub fn list_unreadable(state: &RecipeState) -> BTreeSet<String> {
         fs_err::File::open(&file).is_err()
             && match kind {
                 InputKind::Secret => true,
-                InputKind::File => private::is_ignored(state, PrivateFile::File(&file)),
-                InputKind::Tree => private::is_ignored(state, PrivateFile::Directory(&file)),
+                InputKind::File => private::is_ignored(state.locator(), PrivateFile::File(&file)),
+                InputKind::Tree => {
+                    private::is_ignored(state.locator(), PrivateFile::Directory(&file))
+                }
                 InputKind::Package | InputKind::GoModule => false,
             }
     };

@@ -8,6 +8,7 @@ use crate::failure::{Result, to_plain_message};
 use crate::messages::Message;
 use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, counted, quoted};
+use imgbuild_engine::preview::find_quoted_file;
 use imgbuild_engine::preview::history::find_matching;
 use imgbuild_engine::preview::revision::{RecipeState, RevisionError};
 use imgbuild_engine::project::Project;
@@ -25,7 +26,8 @@ const USUAL: [&str; 3] = ["a file", "mode 0644", "owner 0:0"];
 /// Runs `imgbuild diff`.
 pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) -> Result<()> {
     let name = args.other.as_ref().unwrap_or(&args.name);
-    let changes = compare(terminal, global, args, name).map_err(name_revision)?;
+    let changes = compare(terminal, global, args, name);
+    let changes = changes.map_err(|error| withhold_private(name_revision(error), args))?;
     terminal.print_result(format_diff(&changes, name, args.all).trim_start());
     terminal.print_json(&Message::Diff((&changes).into()));
     if args.exit_code && changes.differs() {
@@ -78,6 +80,24 @@ fn name_revision(error: AnyError) -> AnyError {
     let class = error.class();
     let named = class.failure.error(format!("{found}:\n{}", cause.trim()));
     named.hint(class.hint.unwrap_or_default())
+}
+
+/// Errors quote the lines that cause them, and the log of a pull request may be public.
+fn withhold_private(error: AnyError, args: &DiffArgs) -> AnyError {
+    let text = to_plain_message(&error).text;
+    let mut recipes = [&args.name].into_iter().chain(&args.other);
+    let Some((recipe, file)) = recipes.find_map(|it| Some((it, find_quoted_file(it, &text)?)))
+    else {
+        return error;
+    };
+    let withheld = error.class().failure.error(format!(
+        "there is an error, which is not shown because it may quote {}, which git ignores or filters",
+        file.display()
+    ));
+    withheld.hint(format!(
+        "run `imgbuild check {}`, here or in the old revision",
+        quoted(recipe)
+    ))
 }
 
 fn format_diff(diff: &ClusterDiff, recipe: &str, shows_all: bool) -> String {
