@@ -4,8 +4,8 @@
 //! secrets in templates. That is done twice, with different stand-ins for all other secrets: a line that differs
 //! depends on one, and is hidden. The owner's private files do not mark their secrets, so they are hidden entirely.
 
-use super::PreviewRequest;
 use super::private::PrivateSources;
+use super::request::PreviewRequest;
 use super::stand_ins;
 use crate::images::stack::LayerStack;
 use crate::project::Project;

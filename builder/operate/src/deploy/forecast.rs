@@ -3,43 +3,14 @@
 //! `deploy` gets the facts from the node, and `diff` from the old build.
 
 use super::boot_chain::{self, SignerChange};
-use super::comparison::{self, LayerReader};
+use super::comparison;
+use super::facts::{NewSystem, NodeFacts};
 use super::obstacle::Obstacle;
 use super::{
     NewGeneration, NodeChanges, accounts, etcd_location, machine, membership, regressions, versions,
 };
-use crate::api::EndpointStatus;
-use crate::node::{LayerEntries, NodeState};
-use imgbuild_base::{AnyError, Digest, Epoch};
-use imgbuild_engine::images::node_disk::NodeSystem;
-use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_pki::ClusterSecret;
-use imgbuild_recipe::resolved::Node;
-use std::net::IpAddr;
-
-#[derive(Clone, Copy)]
-pub(super) struct NodeFacts<'a> {
-    pub(super) state: &'a NodeState,
-    pub(super) read_layer: LayerReader<'a>,
-    /// `None` if it has answered at the address that it is to have.
-    pub(super) address: Option<IpAddr>,
-    /// `None` unless its etcd answers.
-    pub(super) etcd: Option<&'a EndpointStatus>,
-    /// When the certificate that its etcd serves expires.
-    pub(super) served_until: Option<Epoch>,
-    /// Whether it is among the cluster's members. `None` if the cluster cannot tell.
-    pub(super) is_listed: Option<bool>,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct NewSystem<'a> {
-    pub(super) request: &'a BuildRequest,
-    pub(super) node: &'a Node,
-    pub(super) system: &'a NodeSystem,
-    pub(super) secret: &'a ClusterSecret,
-    /// Identifies the cluster's own Secure Boot key, if that has signed the system.
-    pub(super) signer: Option<Digest>,
-}
+use crate::node::LayerEntries;
+use imgbuild_base::AnyError;
 
 pub(super) struct Forecast {
     pub(super) changes: NodeChanges,

@@ -1,6 +1,6 @@
 //! Refuses a system that would add a node to the cluster or remove it, which needs a membership change.
 
-use super::forecast::NodeFacts;
+use super::facts::NodeFacts;
 use crate::node::NodeError;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::config;

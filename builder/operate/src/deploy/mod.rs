@@ -15,6 +15,7 @@ mod credentials;
 mod device_trees;
 mod doubts;
 mod etcd_location;
+mod facts;
 mod forecast;
 mod gateway;
 mod generation_file;

@@ -1,6 +1,6 @@
 //! The reasons why a deploy refuses a node, and the flags that overcome them.
 
-use super::forecast::NodeFacts;
+use super::facts::NodeFacts;
 use super::{DeployOptions, NodeChanges, NodePlan};
 use crate::node::BootSelector;
 use imgbuild_base::{AnyError, Events, Failure};

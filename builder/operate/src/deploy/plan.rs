@@ -5,7 +5,8 @@
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::comparison::{self, find_changes};
-use super::forecast::{NewSystem, NodeFacts, forecast};
+use super::facts::{NewSystem, NodeFacts};
+use super::forecast::forecast;
 use super::packages::{ComparedLayer, PackageComparison};
 use super::renewal::Renewal;
 use super::source::DeploySource;

@@ -1,6 +1,7 @@
 //! Predicts a deploy without a node, from the facts that one would report if it ran the old build.
 
-use super::forecast::{NewSystem, NodeFacts, forecast};
+use super::facts::{NewSystem, NodeFacts};
+use super::forecast::forecast;
 use super::node_files::is_metadata;
 use super::{NewGeneration, Obstacle, etcd_location};
 use crate::api::EndpointStatus;

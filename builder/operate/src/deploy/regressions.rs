@@ -1,7 +1,7 @@
 //! Finds out whether a deploy would take a node back: to an older lock, or to a revoked credential.
 
 use super::NodeChanges;
-use super::forecast::{NewSystem, NodeFacts};
+use super::facts::{NewSystem, NodeFacts};
 use super::obstacle::{Obstacle, ObstacleKind};
 use super::source::read_certificates_until;
 use crate::node::NodeState;
