@@ -12,7 +12,7 @@ use crate::layer::plain_path;
 use crate::layout::CertificatePaths;
 use crate::limits;
 use crate::option_names::{variable_name, yaml_key};
-use crate::peer_port::PEER_SAN;
+use crate::peer_port;
 use crate::quote;
 use crate::token_key;
 use imgbuild_base::NodeName;
@@ -225,7 +225,7 @@ pub fn settings(
         settings.retain(|setting| ![PEER_NAMES, PEER_HOSTS].contains(&setting.name));
         settings.push(EtcdSetting {
             name: PEER_HOSTS,
-            value: SettingValue::List(vec![PEER_SAN.to_string()]),
+            value: SettingValue::List(peer_port::list_hosts(recipe)),
         });
     }
     Ok(settings)

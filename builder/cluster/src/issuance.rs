@@ -20,6 +20,9 @@ pub struct KeyGenerations {
     /// Generation of the CA that signs for clients while members still use the old one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<u32>,
+    /// Whether a derived CA has replaced the owner's, which the recipe may still name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaced_own: bool,
     /// Generation of the Secure Boot signing key, or `None` for the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<BootKeyGeneration>,
@@ -87,6 +90,7 @@ impl Default for KeyGenerations {
             authority: 1,
             other: None,
             clients: None,
+            replaced_own: false,
             boot: None,
             ssh: HostKeyGenerations::default(),
         }
@@ -134,6 +138,25 @@ impl KeyGenerations {
             authority,
             other,
             clients,
+            ..self
+        }
+    }
+
+    /// Returns the generation that the owner's CA stands for, if there is such a CA. Later ones are derived.
+    pub fn find_own_authority(self) -> Option<u32> {
+        match self.rotation_stage() {
+            _ if self.replaced_own => None,
+            RotationStage::Withdrawn => None,
+            _ => self.trusted().next(),
+        }
+    }
+
+    /// Records that the owner's CA, of the generation `own`, has been replaced once it is no longer trusted.
+    #[must_use]
+    pub fn retire_own_authority(self, own: Option<u32>) -> Self {
+        let is_retired = own.is_some_and(|own| self.trusted().all(|trusted| trusted != own));
+        Self {
+            replaced_own: self.replaced_own || is_retired,
             ..self
         }
     }
@@ -300,6 +323,22 @@ mod tests {
                 assert_eq!(later.catch_up(earlier), later);
             }
         }
+    }
+
+    #[test]
+    fn own_authority_is_the_old_one_of_a_single_rotation() {
+        // A lock may be from a cluster whose derived CA was replaced.
+        let mut keys = KeyGenerations {
+            authority: 3,
+            ..KeyGenerations::default()
+        };
+        let mut found = Vec::new();
+        for _ in 0..8 {
+            let own = keys.find_own_authority();
+            found.push(own);
+            keys = keys.next_authority().retire_own_authority(own);
+        }
+        assert_eq!(found, [[Some(3); 4], [None; 4]].concat());
     }
 
     /// Older releases had neither `clients` nor the `Offered` stage.

@@ -26,7 +26,7 @@ use imgbuild_pki::{
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
     API_SERVER, CertificatePlacement, ClusterRole, FilePair, HEALTHCHECK, LeafPki, Node, NodePki,
-    PkiAuthority, PkiClient, PkiLayout, PkiServer, ROOT,
+    PkiClient, PkiLayout, PkiServer, ROOT,
 };
 use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
 use std::net::{IpAddr, Ipv4Addr};
@@ -95,20 +95,13 @@ pub(crate) fn derive_authority(
     epoch: Epoch,
     generation: u32,
 ) -> Result<Authority, ComposeNodeError> {
-    let PkiAuthority::Derived {
-        common_name,
-        key,
-        days,
-    } = &recipe.pki.authority
-    else {
-        return Err(ComposeNodeError::OwnAuthority);
-    };
+    let derived = recipe.pki.authority.derived();
     let spec = AuthoritySpec {
         label: KeyLabel::new(["ca", "etcd"]),
-        common_name: (*common_name).to_owned(),
-        kind: *key,
+        common_name: derived.common_name.to_owned(),
+        kind: derived.key,
         generation,
-        validity: Validity::starting(epoch, *days)?,
+        validity: Validity::starting(epoch, derived.days)?,
     };
     Ok(Authority::derive(secret, &spec)?)
 }

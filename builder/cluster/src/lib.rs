@@ -59,7 +59,7 @@ mod mounts;
 pub mod network;
 mod option_names;
 pub mod overlay;
-mod peer_port;
+pub mod peer_port;
 mod permissions;
 pub mod pod;
 mod public;

@@ -80,7 +80,7 @@ pub(crate) fn add(
         snapshot_count_name => name_unless(tuning.snapshot_count.is_some(), SNAPSHOT_COUNT),
         catch_up_name => name_unless(has_option(CATCH_UP) || has_option(OLD_CATCH_UP), catch_up),
         heap_name => if has_heap { "" } else { HEAP },
-        max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
+        max_quota => max_quota(recipe, node).get(),
         quota_ceiling => has_32_bit_member(recipe).then_some(Tuning::LARGEST_QUOTA_32.get()),
         max_wals => budget::max_wals(node).unwrap_or(0),
         snapshots => snapshot_dir.transpose()?.unwrap_or_default(),
@@ -89,7 +89,11 @@ pub(crate) fn add(
     })?;
     layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     layer.add_text(SETTINGS, settings)?;
-    add_reclaim_service(layer)
+    // It would compact and defragment the members that were set up by hand, too.
+    if !recipe.cluster.is_taking_over {
+        add_reclaim_service(layer)?;
+    }
+    Ok(())
 }
 
 fn add_reclaim_service(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
@@ -99,6 +103,11 @@ fn add_reclaim_service(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
     layer.add_text(&unit[1..], RECLAIM_UNIT.to_owned())?;
     let link = "etc/systemd/system/etcd.service.wants/etcd-reclaim.service";
     layer.add_link(link, unit)
+}
+
+/// Returns the quota of a member with enough disk and memory.
+pub fn max_quota(recipe: &Recipe, node: MemberNode<'_>) -> ByteSize {
+    node.tuning.quota.unwrap_or_else(|| largest_quota(recipe))
 }
 
 /// Returns etcd's default, or what leaves space in a 32-bit address space. Every member holds all

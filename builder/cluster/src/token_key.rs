@@ -37,7 +37,7 @@ pub(crate) fn find_path(
     files: &CertificatePaths,
 ) -> Option<String> {
     let (dir, _) = files.ca.rsplit_once('/')?;
-    let is_used = recipe.rights.is_some() && !node.tuning.options.contains_key(OPTION);
+    let is_used = recipe.applied_rights().is_some() && !node.tuning.options.contains_key(OPTION);
     is_used.then(|| format!("{dir}/{FILE_NAME}"))
 }
 

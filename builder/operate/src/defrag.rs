@@ -8,6 +8,7 @@ use crate::addresses::MemberAddress;
 use crate::api::{Alarm, AlarmKind, ApiError, Endpoint, EtcdClient, MemberId};
 use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled, wait_until};
 use crate::survey::Survey;
+use crate::takeover;
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -50,6 +51,7 @@ pub fn defragment(
     events: &Events,
 ) -> Result<DefragReport, AnyError> {
     let survey = Survey::take(client, addresses);
+    takeover::refuse_maintenance(&survey)?;
     let spare = survey.failure_tolerance().ok_or_else(|| {
         let error = Failure::Cluster.error("the cluster has no quorum");
         error.hint("`imgbuild status` shows which members are missing")

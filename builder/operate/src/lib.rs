@@ -9,6 +9,7 @@
 //! - [`member::run`] adds or removes a member; [`restore::run`] recreates the cluster from a
 //!   snapshot.
 //! - [`moving::run`] gives nodes new names and addresses, and [`moved_nodes`] finds those that need it.
+//! - [`takeover`] describes a cluster that was set up by hand, and checks that nodes can replace its members.
 //! - [`reboot::run`] and [`shutdown`] restart nodes or power them off.
 //!
 //! Building blocks for these and the other commands:
@@ -76,6 +77,7 @@ pub mod snapshot;
 pub mod stage;
 pub mod status;
 pub mod survey;
+pub mod takeover;
 mod two_members;
 mod unchecked;
 pub mod unfinished;

@@ -22,7 +22,6 @@ use imgbuild_cluster::{CERTIFICATES_FROM, Composer, Issuance, KeyGenerations, Re
 use imgbuild_engine::lock::{Lock, first_valid_time};
 use imgbuild_pki::{Certificate, ClusterSecret};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::PkiAuthority;
 
 /// How long after the locking of its packages the issue time of a layer is searched for. Each day takes
 /// 86,400 hashes.
@@ -47,16 +46,13 @@ impl KnownCas {
         issuance: Issuance,
         composer: &Composer<'_>,
     ) -> Self {
-        let parents = composer.authority().above();
-        let mut trusted = composer.bundle().to_vec();
-        trusted.retain(|certificate| !parents.contains(certificate));
         let mut issue_times = vec![issuance.from, lock.epoch];
         issue_times.extend(lock.previous_certificates_start());
         Self {
             recipe: recipe.clone(),
             secret: secret.clone(),
             issuance,
-            trusted,
+            trusted: composer.trusted().to_vec(),
             issue_times,
         }
     }
@@ -146,9 +142,6 @@ impl KnownCas {
         if has_ca_file(layer, &self.trusted) {
             return self.period();
         }
-        if !matches!(self.recipe.pki.authority, PkiAuthority::Derived { .. }) {
-            return None;
-        }
         let current = self.issuance.keys;
         let former = (1..current.authority)
             .rev()
@@ -161,6 +154,7 @@ impl KnownCas {
             .chain(former)
             .flat_map(|keys| times.iter().map(move |&from| Issuance { from, keys }));
         candidates.find_map(|issuance| {
+            // This fails for the owner's CA, which cannot be derived.
             let composer = Composer::new(&self.recipe, &self.secret, issuance, &sources).ok()?;
             CaPeriod::of(composer.bundle()).filter(|_| has_ca_file(layer, composer.bundle()))
         })

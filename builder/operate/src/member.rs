@@ -10,6 +10,7 @@ use crate::membership::{JoiningNode, Membership};
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, NodeState, RemoteNode};
 use crate::patience::with_progress;
 use crate::survey::Survey;
+use crate::takeover::{self, TakeoverCheck};
 use crate::two_members::{self, PairRepair};
 use crate::{join_layer, protection, restore, running_etcd};
 use imgbuild_base::{AnyError, Failure, NodeName};
@@ -69,13 +70,21 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         nodes.retain(|node| !voters.contains(&node.name));
     }
     let survey = Survey::take(&cluster.client, &cluster.addresses.members);
+    let has_foreign_members = !survey.list_foreign().is_empty();
+    if has_foreign_members {
+        check_takeover(request, &cluster, &survey, &nodes)?;
+    }
     running_etcd::check_peer_urls(recipe, &survey)?;
     check_data(request, &cluster, &nodes)?;
     // Check all nodes first, so that no member is removed for a replacement that cannot join.
     let newcomers = nodes
         .into_iter()
         .map(|node| prepare_newcomer(request, &cluster, node));
-    for newcomer in newcomers.collect::<Result<Vec<_>, _>>()? {
+    let newcomers = newcomers.collect::<Result<Vec<_>, _>>()?;
+    for newcomer in newcomers.iter().filter(|_| has_foreign_members) {
+        takeover::check_disk(&newcomer.agent, newcomer.node, &newcomer.founding.own)?;
+    }
+    for newcomer in newcomers {
         let Newcomer {
             node,
             agent,
@@ -119,6 +128,27 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         restore::relieve_member(request, *node, *agent);
     }
     membership.current_members(all)
+}
+
+/// Fails unless the nodes can join the members that were set up by hand.
+fn check_takeover(
+    request: &BuildRequest,
+    cluster: &ClusterAccess,
+    survey: &Survey,
+    nodes: &[&Node],
+) -> Result<(), AnyError> {
+    let composer = request.composer(&cluster.secret)?;
+    let check = TakeoverCheck {
+        recipe: &request.project.recipe,
+        lock: Some(&request.lock),
+        composer: Some(&composer),
+        client: &cluster.client,
+        survey,
+    };
+    let members = Vec::from_iter(nodes.iter().filter_map(|node| node.member()));
+    takeover::refuse_obstacles(&check.run(&members), &request.events)?;
+    takeover::require_moved(survey, nodes)?;
+    takeover::require_quorum(survey)
 }
 
 /// A new member may copy damaged data, which would then outvote the right one.

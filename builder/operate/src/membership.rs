@@ -5,12 +5,12 @@
 //! Only the replacement of one of two members makes an exception.
 
 use crate::addresses::MemberAddress;
-use crate::api::{Endpoint, EtcdClient, Member, MemberId};
+use crate::api::{ApiError, Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::clear_resolved_alarms;
 use crate::diagnosis::ClusterFault;
 use crate::etcd_users::JoiningUsers;
 use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
-use crate::node::{DataTag, NodeError, RemoteNode, node_layer_dir};
+use crate::node::{DataTag, ETCD_UNIT, LogQuery, LogSource, NodeError, RemoteNode, node_layer_dir};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath, Untrusted};
@@ -19,6 +19,7 @@ use imgbuild_cluster::{Quorum, directories, first_start, is_token_key};
 use imgbuild_engine::images::member_layer::MemberLayer;
 use imgbuild_recipe::resolved::{self, MemberNode};
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 /// Maximum time for a responsive learner to catch up: enough for 2 GiB over a slow network onto the
@@ -26,6 +27,7 @@ use std::time::{Duration, Instant};
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Interval between attempts to promote it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const SHOWN_LOG_LINES: u32 = 20;
 
 /// The way out for a cluster that has lost its quorum for good.
 pub(crate) const RESTORE_HINT: &str = "switch on the members that are down. If they are lost, start their nodes with \
@@ -206,7 +208,7 @@ impl Membership<'_> {
             }
             // An interrupted run added this learner, and it is catching up.
             Some(learner) if self.responds_as(node.name.as_str(), learner.id) => {
-                return self.promote_when_ready(&at, &node, learner.id, events);
+                return self.promote_when_ready(&at, newcomer.reached, learner.id, events);
             }
             // An interrupted run added this learner, but the state of its data is unknown.
             Some(learner) => retry_until_settled(|| self.client.remove_member(&at, learner.id))?,
@@ -217,7 +219,7 @@ impl Membership<'_> {
         newcomer.start_without_data()?;
         let listed = self.client.members(&at)?;
         let learner = find_member(&listed, &node).ok_or_else(|| not_a_member_error(&node.name))?;
-        self.promote_when_ready(&at, &node, learner.id, events)?;
+        self.promote_when_ready(&at, newcomer.reached, learner.id, events)?;
         Ok(newcomer.remove_join_layer()?)
     }
 
@@ -225,7 +227,7 @@ impl Membership<'_> {
     fn promote_when_ready(
         &self,
         at: &Endpoint,
-        node: &resolved::Node,
+        node: &RemoteNode<'_>,
         learner: MemberId,
         events: &Events,
     ) -> Result<(), AnyError> {
@@ -237,15 +239,15 @@ impl Membership<'_> {
                 Ok(()) => break,
                 Err(refused) => refused,
             };
-            if self.responds_as(node.name.as_str(), learner) {
+            if self.responds_as(node.name, learner) {
                 seen = Instant::now();
             }
             if seen.elapsed() > SETTLE_TIMEOUT || begun.elapsed() > CATCH_UP_TIMEOUT {
-                return Err(refused.into());
+                return Err(promotion_error(node, &refused));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
-        if let Some(own) = self.find_endpoint(node.name.as_str()) {
+        if let Some(own) = self.find_endpoint(node.name) {
             retry_until_settled(|| self.client.check_writing(own))?;
         }
         task.done();
@@ -280,6 +282,30 @@ impl Membership<'_> {
             .filter(|_| survey.failure_tolerance().is_some())
             .ok_or_else(|| no_quorum_error(&survey))
     }
+}
+
+/// etcd only reports that the learner lags, so the cause is in the node's log.
+fn promotion_error(node: &RemoteNode<'_>, refusal: &ApiError) -> AnyError {
+    let name = node.name;
+    let mut message = format!(
+        "{name} did not become a voting member: {}",
+        Untrusted(refusal.reason())
+    );
+    let query = LogQuery {
+        unit: Some(ETCD_UNIT),
+        source: LogSource::Current,
+        lines: Some(SHOWN_LOG_LINES),
+    };
+    let shown = node.logs(&query, &mut |entry| {
+        message += &format!("\n  {entry}");
+        ControlFlow::Continue(())
+    });
+    if let Err(error) = shown {
+        message += &format!("\n  its log cannot be read: {}", Untrusted(error.reason()));
+    }
+    Failure::Cluster.error(message).hint(format!(
+        "fix the cause, and run this command again. `imgbuild logs NAME {name} etcd` shows more"
+    ))
 }
 
 pub(crate) fn no_quorum_error(survey: &Survey) -> AnyError {

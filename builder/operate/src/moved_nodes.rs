@@ -6,7 +6,7 @@ use crate::api::Member;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{NodeError, query_each};
 use crate::survey::{Survey, SurveyedMember};
-use imgbuild_base::{AnyError, Failure, Untrusted};
+use imgbuild_base::{AnyError, Failure, NodeName, Untrusted};
 use imgbuild_cluster::config::peer_urls;
 use imgbuild_engine::output::node_history::{MOVING_PAGE, NodeHistory, describe_former};
 use imgbuild_engine::project::request::BuildRequest;
@@ -32,8 +32,10 @@ impl<'a> MemberLookup<'a> {
 
     /// Describes how etcd's list of members differs from the recipe.
     fn describe_listing(self, node: &Node) -> Option<String> {
-        let (member, listed) = (node.member()?, self.find_member(node)?.listed.as_ref()?);
-        if !listed.name.is_empty() && listed.name != node.name.as_str() {
+        // A takeover has its own findings.
+        let surveyed = self.find_member(node).filter(|it| !it.is_foreign())?;
+        let (member, listed) = (node.member()?, surveyed.listed.as_ref()?);
+        if listed.name.parse::<NodeName>().is_ok() && listed.name != node.name.as_str() {
             let name = Untrusted(&listed.name);
             return Some(format!("etcd lists {} as {name}", node.name));
         }

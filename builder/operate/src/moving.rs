@@ -62,7 +62,7 @@ pub fn run(
     if !options.dry_run {
         // The question is about the outage.
         if !moves.is_empty() && !options.rollout.may_interrupt {
-            consent()?;
+            consent(crate::deploy::Question::Continue)?;
         }
         history.write(backup::output_dir(request)?)?;
     }

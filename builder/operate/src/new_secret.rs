@@ -10,6 +10,7 @@ use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{FileVisibility, replace_file};
 use imgbuild_engine::project::Project;
+use imgbuild_engine::project::authority::AuthorityFiles;
 use imgbuild_engine::project::epoch::BuildTimes;
 use imgbuild_engine::project::last_keys::check_last_keys;
 use imgbuild_engine::project::request::BuildRequest;
@@ -20,9 +21,12 @@ use imgbuild_engine::project::secret::history::{
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_pki::{ClusterSecret, KeptKey, state_key};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{PkiAuthority, SecretSource, SecureBoot};
+use imgbuild_recipe::resolved::{SecretSource, SecureBoot};
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
+
+pub(crate) const OWN_CA_WARNING: &str = "this replaces your own CA with one that is derived from the secret, so every \
+    client needs new files. The certificates of your CA work until `imgbuild renew NAME --ca --finish`";
 
 /// Writes a new secret, which contains the old one, in the form that `encode` returns.
 ///
@@ -45,6 +49,9 @@ pub fn begin(
         check_current(&old, path, &lock)?;
         check_replaceable(&project.recipe, &lock)?;
         check_output(project, &lock, &old)?;
+        if has_own_ca(&project.recipe, &lock) {
+            events.warn(OWN_CA_WARNING);
+        }
         let keeps = list_kept(&project.recipe, &lock, &old);
         Ok(new.replacing(old, keeps))
     };
@@ -97,14 +104,22 @@ pub fn begin(
     Ok(new)
 }
 
+fn has_own_ca(recipe: &Recipe, lock: &Lock) -> bool {
+    let generation = AuthorityFiles::default().find_generation(recipe, lock.keys());
+    generation.is_some()
+}
+
 fn check_output(project: &Project, lock: &Lock, secret: &ClusterSecret) -> Result<(), AnyError> {
+    // Its key need not be on this machine. `renew` compares the lock with the nodes.
+    if has_own_ca(&project.recipe, lock) {
+        return Ok(());
+    }
     let (issuance, sources) = (BuildTimes::of(lock)?.issuance(lock), RecipeFiles::default());
     let composer = Composer::new(&project.recipe, secret, issuance, &sources)?;
     check_last_keys(&composer, &project.recipe, &project.out_path())
 }
 
 fn check_replaceable(recipe: &Recipe, lock: &Lock) -> Result<(), AnyError> {
-    require_derived_ca(recipe)?;
     if lock.keys().rotation_stage() != RotationStage::Settled {
         let error = Failure::Usage.error("the secret or the CA is already being replaced");
         return Err(error.hint(
@@ -113,14 +128,6 @@ fn check_replaceable(recipe: &Recipe, lock: &Lock) -> Result<(), AnyError> {
         ));
     }
     recipe.nodes.iter().try_for_each(require_deploy)
-}
-
-pub(crate) fn require_derived_ca(recipe: &Recipe) -> Result<(), AnyError> {
-    if !matches!(recipe.pki.authority, PkiAuthority::Own { .. }) {
-        return Ok(());
-    }
-    let error = Failure::Recipe.error("the recipe uses your own CA, which imgbuild cannot replace");
-    Err(error.hint("without --ca, `renew` replaces the certificates that it has signed"))
 }
 
 /// Returns the keys in use that cannot change at once.

@@ -60,14 +60,15 @@ fn deploy_stages(
     report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let project = source.load_project()?;
-    if options.ca.is_some() {
-        new_secret::require_derived_ca(&project.recipe)?;
-    }
     let lock = project.matching_lock()?;
     let last_step = lock.certificates_start();
     let mut lock = lock.renewed(epoch::now(source.events)?);
     let mut keys = lock.keys();
     let begun = keys.rotation_stage();
+    let own_ca = source
+        .build
+        .authority
+        .find_generation(&project.recipe, keys);
     let is_later_step = matches!(options.ca, Some(ReplaceCa::Switch | ReplaceCa::Finish));
     if is_later_step && begun == RotationStage::Settled && keys.authority > 1 {
         let error = Failure::Usage.error("the last replacement of the CA has already finished");
@@ -76,6 +77,9 @@ fn deploy_stages(
     // Members present their certificates to anyone who connects, so a leaked key would remain
     // usable with its reissued certificate.
     let begins_new_ca = options.ca.is_some() && begun == RotationStage::Settled;
+    if begins_new_ca && own_ca.is_some() {
+        source.events.warn(new_secret::OWN_CA_WARNING);
+    }
     if options.new_keys || begins_new_ca {
         keys = keys.with_new_leaves();
     }
@@ -102,7 +106,7 @@ fn deploy_stages(
     }
     if options.new_keys || options.ca.is_some() {
         let request = source.request_for(project.with_lock(&lock)?)?;
-        keys = resume_keys(&request, keys, options.ca.map(|_| goal))?;
+        keys = resume_keys(&request, keys, options.ca.map(|_| goal))?.retire_own_authority(own_ca);
     }
     let mut last = None;
     if options.ca.is_none() || options.new_keys || keys.rotation_stage() != RotationStage::Settled {
@@ -111,7 +115,7 @@ fn deploy_stages(
     }
     while keys.rotation_stage() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete())
     {
-        keys = keys.next_authority();
+        keys = keys.next_authority().retire_own_authority(own_ca);
         if let Some((request, _)) = &last {
             new_secret::prepare_disks(request, keys.rotation_stage())?;
         }

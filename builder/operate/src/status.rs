@@ -12,7 +12,7 @@ use crate::interrupted_restore::InterruptedRestore;
 use crate::moved_nodes::{MemberLookup, find_unmoved};
 use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
 use crate::unchecked::list_unchecked;
-use crate::{admin_copies, flaws, new_secret, protection};
+use crate::{admin_copies, flaws, new_secret, protection, takeover};
 use imgbuild_base::{DAY, Epoch, date, quoted};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
@@ -38,6 +38,8 @@ pub struct ClusterRecords<'a> {
     pub addresses: &'a [MemberAddress],
     /// The certificates of the CAs that the nodes should trust, in PEM.
     pub cas: &'a [u8],
+    /// The result of [`takeover::TakeoverCheck::run`].
+    pub takeover: &'a [Advice],
 }
 
 #[derive(Clone, Debug, Default)]
@@ -92,6 +94,12 @@ pub fn assess_cluster(
             .filter(|it| it.is_fault)
             .map(|fault| advise_on_unchecked(fault, expected)),
     );
+    more.extend_from_slice(records.takeover);
+    more.extend(takeover::describe_progress(
+        recipe,
+        &diagnosis.survey,
+        records.takeover,
+    ));
     more.extend(check_protection(records, expected));
     more.extend(check_trusted_cas(records.cas, expected));
     more.extend(check_revocations(diagnosis, records, expected));

@@ -6,6 +6,7 @@ use crate::api::{
     MemberId, expiry_date,
 };
 use crate::node::query_each;
+use imgbuild_base::NodeName;
 use imgbuild_cluster::Quorum;
 use std::collections::BTreeMap;
 
@@ -86,6 +87,11 @@ impl SurveyedMember {
     pub fn is_serving(&self) -> bool {
         self.role()
             .is_some_and(|role| matches!(role, MemberRole::Leader | MemberRole::Follower))
+    }
+
+    /// Whether it responds, and was set up by hand.
+    pub fn is_foreign(&self) -> bool {
+        (self.answer.as_ref()).is_ok_and(|answer| answer.connection.is_foreign)
     }
 
     /// Returns the member's role, if it responded.
@@ -174,6 +180,12 @@ impl Survey {
     pub(crate) fn responding(&self) -> impl Iterator<Item = (&SurveyedMember, &EndpointStatus)> {
         let members = self.members.iter();
         members.filter_map(|member| Some((member, &member.answer.as_ref().ok()?.status)))
+    }
+
+    /// Returns the names of the responding members that were set up by hand.
+    pub fn list_foreign(&self) -> Vec<&str> {
+        let foreign = self.members.iter().filter(|member| member.is_foreign());
+        foreign.map(|member| member.name.as_str()).collect()
     }
 
     /// Whether the cluster has listed its members, and this is not one of them.
@@ -316,7 +328,9 @@ fn merge_answers(
         let name = listed
             .as_ref()
             .map(|listed| listed.name.clone())
-            .filter(|name| !name.is_empty());
+            .filter(|name| !name.is_empty())
+            // A member that was set up by hand may have a name that its node cannot.
+            .filter(|name| address.node.is_none() || name.parse::<NodeName>().is_ok());
         members.push(SurveyedMember {
             name: name
                 .or_else(|| address.node.clone())

@@ -47,6 +47,9 @@ fn find_unchecked_system(
     expected: ExpectedCluster<'_>,
 ) -> Option<Unchecked> {
     let name = node.name.as_str();
+    if diagnosis.survey.list_foreign().contains(&name) {
+        return None;
+    }
     let system = |reason: &str, remedy: &str| Unchecked::new(CheckSubject::System, reason, remedy);
     let unchecked = match expected.nodes.get(name) {
         Some(Ok(state)) if state.space.is_unmeasured => {

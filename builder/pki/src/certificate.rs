@@ -1,5 +1,8 @@
 use crate::Validity;
+use crate::spec::AltName;
 use imgbuild_base::{Digest, Epoch};
+use std::net::IpAddr;
+use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::oid_registry::{OID_X509_EXT_EXTENDED_KEY_USAGE, OID_X509_EXT_SUBJECT_ALT_NAME};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
@@ -125,6 +128,54 @@ impl Certificate {
             bytes.extend(extension.map_or(&[][..], |extension| extension.value));
         }
         Some(Digest::of(&bytes))
+    }
+
+    pub fn common_name(&self) -> Option<String> {
+        let parsed = parse_der(&self.der).ok()?;
+        let name = parsed.subject().iter_common_name().last()?.as_str().ok()?;
+        Some(name.to_owned())
+    }
+
+    /// Returns the DNS names and addresses among the subject's other names.
+    pub fn alt_names(&self) -> Vec<AltName> {
+        let parsed = parse_der(&self.der).ok();
+        let extension = parsed
+            .as_ref()
+            .and_then(|parsed| parsed.subject_alternative_name().ok()?);
+        let convert = |name: &GeneralName<'_>| match *name {
+            GeneralName::DNSName(name) => Some(AltName::Dns(name.to_ascii_lowercase())),
+            GeneralName::IPAddress(bytes) => <[u8; 4]>::try_from(bytes)
+                .map(IpAddr::from)
+                .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+                .map(AltName::Ip)
+                .ok(),
+            _ => None,
+        };
+        let names = extension
+            .iter()
+            .flat_map(|names| &names.value.general_names);
+        names.filter_map(convert).collect()
+    }
+
+    /// Whether a TLS client may present it. Without an extended key usage, any use is allowed.
+    pub fn is_valid_for_clients(&self) -> bool {
+        parse_der(&self.der).is_ok_and(|parsed| match parsed.extended_key_usage() {
+            Ok(Some(usage)) => usage.value.client_auth || usage.value.any,
+            other => other.is_ok(),
+        })
+    }
+
+    /// Whether it has the form of serial number and key identifier that every version of imgbuild writes.
+    /// OpenSSL, cfssl and kubeadm take SHA-1 for the identifier, or write none.
+    pub fn is_from_imgbuild(&self) -> bool {
+        parse_der(&self.der).is_ok_and(|parsed| {
+            let key = Digest::of(&parsed.public_key().subject_public_key.data);
+            let has_key_id = parsed.iter_extensions().any(|extension| {
+                matches!(extension.parsed_extension(),
+                    ParsedExtension::SubjectKeyIdentifier(id) if id.0 == &key.as_bytes()[..20])
+            });
+            has_key_id && parsed.raw_serial().len() == 20
+        })
     }
 
     /// Whether the certificate is self-issued (RFC 5280 3.2).

@@ -27,6 +27,7 @@ mod robbery;
 mod single_node;
 mod space;
 mod status;
+mod takeover;
 mod tokens;
 mod troubles;
 mod typo;

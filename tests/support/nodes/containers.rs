@@ -8,6 +8,7 @@ use crate::support::nodes::namespaces::in_network_of;
 use crate::support::program::hurry;
 use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
 use std::ffi::OsStr;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -78,6 +79,12 @@ impl Containers {
             read_pid(containers.dir.path())
         });
         containers
+    }
+
+    /// Starts another node from its raw image, with the host's size.
+    pub fn add(&mut self, node: &str) {
+        writeln!(self.supervisor.stdin.as_mut().unwrap(), "{node}").unwrap();
+        self.nodes.push(node.to_owned());
     }
 
     /// Returns a command that runs a host program on the bridge, with the gateway's address.

@@ -8,7 +8,7 @@ use crate::access::host_key;
 use crate::{BootKeyGeneration, ComposeNodeError, KeyGenerations, layout};
 use imgbuild_base::{AnyError, Digest};
 use imgbuild_pki::{BootKeys, HostKey};
-use imgbuild_recipe::resolved::{Node, PkiAuthority, SecureBoot};
+use imgbuild_recipe::resolved::{Node, SecureBoot};
 use std::collections::BTreeSet;
 
 /// The number of later host keys that are tried: monthly replacements for twenty years.
@@ -48,9 +48,6 @@ impl Composer<'_> {
         keys: KeyGenerations,
         trusted: &BTreeSet<String>,
     ) -> Result<Option<KeyGenerations>, ComposeNodeError> {
-        if !matches!(self.recipe.pki.authority, PkiAuthority::Derived { .. }) {
-            return Ok(None);
-        }
         let locked = self.issuance.keys;
         let known = locked.trusted().zip(&self.trusted);
         let known = known.filter(|(_, ca)| trusted.contains(&ca.key().short()));
@@ -67,11 +64,14 @@ impl Composer<'_> {
                 found.push(generation);
             }
         }
-        let stage = |authority, other| KeyGenerations {
-            authority,
-            other: Some(other),
-            clients: None,
-            ..keys
+        let stage = |authority, other| {
+            let found = KeyGenerations {
+                authority,
+                other: Some(other),
+                clients: None,
+                ..keys
+            };
+            found.retire_own_authority(self.own_generation)
         };
         Ok(match found[..] {
             _ if found.len() < trusted.len() => None,

@@ -70,8 +70,10 @@ impl Composer<'_> {
         origin: &JoinMode,
     ) -> Result<(), ComposeNodeError> {
         let mut files = layout::certificate_paths(&node.pki)?;
-        if let Some(rights) = &self.recipe.rights {
+        if self.recipe.rights.is_some() {
             (files.client_cert, files.client_key) = layout::admin_paths(&node.pki)?;
+        }
+        if let Some(rights) = self.recipe.applied_rights() {
             rights::add(layer, self.recipe, rights, node.etcd, &self.secrets)?;
         }
         let settings = config::settings(self.recipe, node, &files, origin)?;
@@ -119,7 +121,7 @@ impl Composer<'_> {
     /// Fails if a password is missing, or etcdctl cannot read it.
     pub fn list_etcd_users(&self) -> Result<Option<String>, ComposeNodeError> {
         let password = |user: &_| rights::user_password(self.recipe, user, &self.secrets);
-        let access = self.recipe.rights.as_ref();
+        let access = self.recipe.applied_rights();
         access
             .map(|access| rights::desired_state(access, password))
             .transpose()

@@ -24,7 +24,8 @@ use crate::{
 use imgbuild_base::{Digest, Epoch, HostName, Kind, Tree, TreePath};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Node;
+use imgbuild_recipe::resolved::{Node, PkiAuthority};
+use std::collections::BTreeMap;
 
 /// Builds the node layers and the admin bundle of a cluster.
 ///
@@ -37,6 +38,8 @@ pub struct Composer<'a> {
     authority: Authority,
     /// The CA for external clients, if it differs from the members' CA.
     for_clients: Option<Authority>,
+    /// The generation that the owner's CA stands for.
+    own_generation: Option<u32>,
     trusted: Vec<Certificate>,
     /// The trusted CAs and their parents, for clients.
     bundle: Vec<Certificate>,
@@ -96,28 +99,14 @@ impl<'a> Composer<'a> {
         sources: &'a RecipeFiles,
     ) -> Result<Self, ComposeNodeError> {
         let issuance = issuance.into();
-        let authority =
-            |generation| layout::derive_authority(recipe, secret, issuance.from, generation);
-        let trusted = issuance
-            .keys
-            .trusted()
-            .map(|generation| {
-                let trusted = authority(generation)?;
-                Ok(trusted.certificate().clone())
-            })
-            .collect::<Result<Vec<_>, ComposeNodeError>>()?;
-        let signing = authority(issuance.keys.authority)?;
-        let (members, clients) = (issuance.keys.authority, issuance.keys.for_clients());
-        let for_clients = (clients != members).then(|| authority(clients));
-        Ok(Self {
-            for_clients: for_clients.transpose()?,
-            bundle: trusted.clone(),
-            trusted,
-            ..Self::with_authority(recipe, secret, issuance, sources, signing)?
-        })
+        let is_own = matches!(recipe.pki.authority, PkiAuthority::Own { .. });
+        if is_own && issuance.keys.find_own_authority().is_some() {
+            return Err(ComposeNodeError::OwnAuthority);
+        }
+        Self::create(recipe, secret, issuance, sources, None)
     }
 
-    /// Creates a composer with a user-supplied CA.
+    /// Creates a composer with a user-supplied CA. A rotation replaces it with a derived one.
     ///
     /// # Errors
     /// Fails like [`Composer::new`].
@@ -128,16 +117,44 @@ impl<'a> Composer<'a> {
         sources: &'a RecipeFiles,
         authority: Authority,
     ) -> Result<Self, ComposeNodeError> {
-        let own = authority.certificate();
+        let own = issuance.keys.find_own_authority().zip(Some(authority));
+        Self::create(recipe, secret, issuance, sources, own)
+    }
+
+    /// `own` is the owner's CA, with the generation that it stands for.
+    fn create(
+        recipe: &'a Recipe,
+        secret: &'a ClusterSecret,
+        issuance: Issuance,
+        sources: &'a RecipeFiles,
+        own: Option<(u32, Authority)>,
+    ) -> Result<Self, ComposeNodeError> {
+        let keys = issuance.keys;
+        let own_generation = own.as_ref().map(|(generation, _)| *generation);
+        let derive =
+            |generation| layout::derive_authority(recipe, secret, issuance.from, generation);
+        let mut authorities = BTreeMap::from_iter(own);
+        for generation in keys.trusted().filter(|it| Some(*it) != own_generation) {
+            authorities.insert(generation, derive(generation)?);
+        }
+        let trusted = Vec::from_iter(authorities.values().map(Authority::certificate).cloned());
+        let parents = authorities.values().flat_map(Authority::above);
+        let bundle = trusted.iter().chain(parents).cloned().collect();
+        let mut take = |generation| {
+            let found = authorities.remove(&generation);
+            found.map_or_else(|| derive(generation), Ok)
+        };
+        let for_clients = (keys.for_clients() != keys.authority).then(|| take(keys.for_clients()));
         Ok(Self {
             recipe,
             secret,
             services: ServiceAuthorities::derive(&recipe.pki, secret, issuance)?,
             secrets: SecretValues::new(secret, SecretFiles::new()),
-            trusted: vec![own.clone()],
-            bundle: [std::slice::from_ref(own), authority.above()].concat(),
-            for_clients: None,
-            authority,
+            own_generation,
+            trusted,
+            bundle,
+            for_clients: for_clients.transpose()?,
+            authority: take(keys.authority)?,
             issuance,
             lock_time: issuance.from,
             packages_locked: None,
@@ -438,6 +455,11 @@ impl<'a> Composer<'a> {
         self.issuance
             .from
             .max(self.authority.certificate().validity().not_before())
+    }
+
+    /// Returns the CAs that members trust.
+    pub fn trusted(&self) -> &[Certificate] {
+        &self.trusted
     }
 
     /// Returns the certificates that clients need to verify members: the CAs that members trust,

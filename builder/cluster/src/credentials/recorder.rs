@@ -160,8 +160,7 @@ impl<'a> CredentialRecorder<'a> {
         self.add_system_keys(node, keys)?;
         if let Some(rights) = self
             .recipe
-            .rights
-            .as_ref()
+            .applied_rights()
             .filter(|_| node.member().is_some())
         {
             self.add_etcd_users(rights)?;

@@ -24,7 +24,7 @@ use crate::steps::content_layer::PartOutline;
 use imgbuild_base::{AccountIds, AnyError, Events, Failure, NodeName};
 use imgbuild_cluster::{ComposeNodeError, Composer, Passphrase, RecipeFiles, secrets};
 use imgbuild_pki::ClusterSecret;
-use imgbuild_recipe::resolved::{KeyKind, Node, PkiAuthority};
+use imgbuild_recipe::resolved::{DerivedAuthority, KeyKind, Node, PkiAuthority};
 use imgbuild_system::check::{self, CheckError, Finding};
 use imgbuild_system::{BaseSystem, outline};
 use job_runners::JobRunners;
@@ -271,11 +271,11 @@ fn check_nodes(
     let leaves = recipe.nodes.iter().map(|node| node.pki.leaf.days);
     let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
     let longest = leaves.chain(others).max().unwrap_or_default();
-    recipe.pki.authority = PkiAuthority::Derived {
+    recipe.pki.authority = PkiAuthority::Derived(DerivedAuthority {
         common_name: "trial",
         key: KeyKind::P256,
         days: longest.max(recipe.pki.leaf.days),
-    };
+    });
     let secret = ClusterSecret::from_bytes([0; 32]);
     let composer = Composer::new(&recipe, &secret, lock.epoch, sources).map_err(StepError::from)?;
     let networks = recipe

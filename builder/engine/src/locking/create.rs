@@ -154,11 +154,11 @@ impl NewLock {
         if project.recipe.list_edition_changes().is_empty() {
             new.defaults.remove(EDITION_KEY);
         }
-        authority::check(
-            project,
-            &AuthorityFiles::default(),
-            new.certificates_start(),
-        )?;
+        let issuance = imgbuild_cluster::Issuance {
+            from: new.certificates_start(),
+            keys: new.keys(),
+        };
+        authority::check(project, &AuthorityFiles::default(), issuance)?;
         if old.is_some() {
             note_answers_of_node_scripts(project, events);
         }

@@ -6,8 +6,11 @@ use crate::project::request::BuildRequest;
 use crate::project::role_bypasses::warn_about_role_bypasses;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::Composer;
-use imgbuild_recipe::resolved::ImageFormat;
+use imgbuild_recipe::resolved::{ImageFormat, PkiAuthority};
 use std::collections::BTreeSet;
+
+const REPLACED_CA: &str = "the lock records that your own CA was replaced, so it is not used: remove `ca_cert` and \
+    `ca_key` from the recipe. For a new cluster with your CA, remove `replaced_own` from the lock instead";
 
 /// Plans a build, with the errors and warnings that need no secret.
 pub(crate) fn plan_checked(request: &BuildRequest) -> Result<BuildPlan, AnyError> {
@@ -30,6 +33,13 @@ pub(crate) fn warn_about_access(request: &BuildRequest, composer: &Composer<'_>)
     let mut servers = nodes.filter_map(|node| composer.sshd_config(node).ok()?);
     if let Some(warning) = servers.find_map(|sshd| sshd.root_login_warning()) {
         request.events.warn(warning);
+    }
+    let names_own_ca = matches!(
+        request.project.recipe.pki.authority,
+        PkiAuthority::Own { .. }
+    );
+    if names_own_ca && composer.keys().replaced_own {
+        request.events.warn_once(REPLACED_CA.to_owned());
     }
     if !composer.authority().has_root() {
         request.events.warn(

@@ -6,7 +6,7 @@ use crate::project::authority::list_key_kinds;
 use imgbuild_base::{AnyError, Digest, Failure, KeyKind, input};
 use imgbuild_pki::Certificate;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{PkiAuthority, SecureBoot};
+use imgbuild_recipe::resolved::{DerivedAuthority, PkiAuthority, SecureBoot};
 use std::collections::BTreeMap;
 
 /// The lifetime of the CA that stands in for the owner's. It outlasts any certificate.
@@ -30,9 +30,11 @@ impl RecipeKeys {
         let kinds = list_key_kinds(&mut recipe).map(|(holder, kind)| (holder, *kind));
         let mut kinds = BTreeMap::from_iter(kinds);
         let authority = match &recipe.pki.authority {
-            PkiAuthority::Own { cert, .. } => Some(identify_certificates(project, cert.as_str())?),
-            PkiAuthority::Derived { key, .. } => {
-                kinds.insert(AUTHORITY.to_owned(), *key);
+            PkiAuthority::Own { cert, .. } if lock.keys().find_own_authority().is_some() => {
+                Some(identify_certificates(project, cert.as_str())?)
+            }
+            authority => {
+                kinds.insert(AUTHORITY.to_owned(), authority.derived().key);
                 None
             }
         };
@@ -71,16 +73,17 @@ impl RecipeKeys {
             (keys.kinds.get(AUTHORITY).copied(), own_key)
         };
         let kind = choose(identify(self) != identify(other));
-        match &mut recipe.pki.authority {
-            PkiAuthority::Derived { key, .. } => *key = kind,
-            own => {
-                *own = PkiAuthority::Derived {
-                    common_name: "the owner's CA",
-                    key: kind,
-                    days: AUTHORITY_DAYS + u32::from(self.authority != other.authority),
-                };
-            }
-        }
+        recipe.pki.authority = PkiAuthority::Derived(match self.authority {
+            None => DerivedAuthority {
+                key: kind,
+                ..recipe.pki.authority.derived()
+            },
+            Some(_) => DerivedAuthority {
+                common_name: "the owner's CA",
+                key: kind,
+                days: AUTHORITY_DAYS + u32::from(self.authority != other.authority),
+            },
+        });
     }
 
     /// Returns a sentence for each difference from `old`.

@@ -3,8 +3,8 @@
 
 use crate::output::permissions::quote_operand;
 use crate::project::Project;
-use imgbuild_base::{AnyError, Epoch, Failure, input};
-use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
+use imgbuild_base::{AnyError, Failure, input};
+use imgbuild_cluster::{Composer, Issuance, KeyGenerations, RecipeFiles};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Validity};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::foreign::{PemExtractionHint, pem_extraction_hint};
@@ -21,6 +21,16 @@ pub struct AuthorityFiles {
     pub key: Option<PathBuf>,
 }
 
+impl AuthorityFiles {
+    /// Returns the generation that the owner's CA stands for, if these files or the recipe name one that
+    /// `keys` still trust.
+    pub fn find_generation(&self, recipe: &Recipe, keys: KeyGenerations) -> Option<u32> {
+        let is_in_recipe = matches!(recipe.pki.authority, PkiAuthority::Own { .. });
+        let is_named = is_in_recipe || self.cert.is_some() || self.key.is_some();
+        keys.find_own_authority().filter(|_| is_named)
+    }
+}
+
 /// The files of a user-supplied CA.
 struct UserCaFiles {
     cert: PathBuf,
@@ -31,10 +41,14 @@ struct UserCaFiles {
 fn locate_user_ca(
     project: &Project,
     given: &AuthorityFiles,
+    keys: KeyGenerations,
 ) -> Result<Option<UserCaFiles>, AnyError> {
+    if given.find_generation(&project.recipe, keys).is_none() {
+        return Ok(None);
+    }
     let (cert, key) = match &project.recipe.pki.authority {
-        PkiAuthority::Derived { .. } => (None, None),
-        PkiAuthority::Own { cert, key } => (
+        PkiAuthority::Derived(_) => (None, None),
+        PkiAuthority::Own { cert, key, .. } => (
             Some(project.resolve_path(cert.as_str())),
             key.as_ref().map(|key| project.resolve_path(key.as_str())),
         ),
@@ -55,22 +69,22 @@ fn missing_file_error(what: &str, option: &str) -> AnyError {
         ))
 }
 
-/// Checks that a user-supplied CA can sign everything the cluster needs at `epoch`, if its files
+/// Checks that a user-supplied CA can sign everything the cluster needs, if its files
 /// are on this machine. This depends only on names and validity periods, so no secret is needed.
 /// Returns that CA's validity.
 pub fn check(
     project: &Project,
     given: &AuthorityFiles,
-    epoch: Epoch,
+    issuance: Issuance,
 ) -> Result<Option<Validity>, AnyError> {
-    let files = locate_user_ca(project, given).ok().flatten();
+    let files = locate_user_ca(project, given, issuance.keys).ok().flatten();
     if !files.is_some_and(|files| files.cert.exists() && files.key.exists()) {
         return Ok(None);
     }
     let mut project = project.clone();
     with_quick_keys(&mut project.recipe);
     let (secret, sources) = (ClusterSecret::from_bytes([0; 32]), RecipeFiles::default());
-    let composer = create_composer(&project, given, &secret, epoch.into(), &sources)?;
+    let composer = create_composer(&project, given, &secret, issuance, &sources)?;
     composer.build_admin_files()?;
     for node in &project.recipe.nodes {
         composer.certificate_tree(node)?;
@@ -119,7 +133,7 @@ pub fn create_composer<'a>(
     sources: &'a RecipeFiles,
 ) -> Result<Composer<'a>, AnyError> {
     let recipe = &project.recipe;
-    let Some(files) = locate_user_ca(project, given)? else {
+    let Some(files) = locate_user_ca(project, given, issuance.keys)? else {
         return Ok(Composer::new(recipe, secret, issuance, sources)?);
     };
     let cert = read_pem(&files.cert, |inside| (inside.certificate, "crt"))?;

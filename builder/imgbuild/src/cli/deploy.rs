@@ -10,7 +10,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::RequestSource;
-use imgbuild_operate::deploy::DeployCallbacks;
+use imgbuild_operate::deploy::{DeployCallbacks, Question};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::stage::StageCallback;
 use imgbuild_operate::{deploy, member, moving, renew, upgrade};
@@ -18,7 +18,7 @@ use imgbuild_operate::{deploy, member, moving, renew, upgrade};
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
     let build = args.nodes.build_args(args.node.clone());
     let report: StageCallback<'_> = &|done| stage::print(terminal, done);
-    let consent = || ask_to_continue(terminal, args);
+    let consent = |question| ask_to_continue(terminal, args, question);
     if args.keep_ids {
         let source = RequestSource {
             recipe: &args.nodes.name,
@@ -56,15 +56,23 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
     deploy::run(&request, args.options(), callbacks)
 }
 
-/// Asks only on a terminal. The questions are about surprises that lose nothing.
-fn ask_to_continue(terminal: &Terminal, args: &DeployArgs) -> Result<()> {
-    if !terminal.can_ask() {
-        return Ok(());
-    }
-    let anyway = if args.moves { "" } else { " anyway" };
-    let answer = terminal
-        .ask(&format!("Continue{anyway}? [y/N] "))
-        .map_err(PrintError::Ask)?;
+/// Without a terminal, only a question about a loss stops the deploy.
+fn ask_to_continue(terminal: &Terminal, args: &DeployArgs, question: Question) -> Result<()> {
+    let prompt = match question {
+        Question::RemoveUsers if args.remove_users => return Ok(()),
+        Question::RemoveUsers if terminal.can_ask() => "Remove these from etcd? [y/N] ",
+        Question::RemoveUsers => {
+            let error = Failure::Usage
+                .error("this deploy would remove users or permissions that were made by hand");
+            return Err(
+                error.hint("no node was changed. Add them to the recipe, or pass --remove-users")
+            );
+        }
+        Question::Continue if !terminal.can_ask() => return Ok(()),
+        Question::Continue if args.moves => "Continue? [y/N] ",
+        Question::Continue => "Continue anyway? [y/N] ",
+    };
+    let answer = terminal.ask(prompt).map_err(PrintError::Ask)?;
     if matches!(&*answer.unwrap_or_default().to_lowercase(), "y" | "yes") {
         return Ok(());
     }

@@ -1,6 +1,7 @@
 //! `imgbuild init`: creates a recipe from flags and interactive prompts, or copies a built-in one.
 
 use super::args::InitArgs;
+use super::init_cluster;
 use super::init_copy::{read_adaptation, update_copy};
 use super::prompts::{Interview, default_file};
 use crate::failure::Result;
@@ -37,7 +38,13 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
     if let Some(builtin) = args.from {
         return copy_builtin(terminal, args, builtin);
     }
-    let draft = Interview::new(terminal, args)?.complete_draft()?;
+    let (draft, plan) = match &args.cluster.from_cluster {
+        Some(at) => {
+            let (draft, plan) = init_cluster::describe(terminal, args, at)?;
+            (draft, Some(plan))
+        }
+        None => (Interview::new(terminal, args)?.complete_draft()?, None),
+    };
     let path = args
         .out
         .clone()
@@ -54,7 +61,11 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
             file.display()
         )
     });
-    report_new_recipe(terminal, &recipe, path, InitialState::New(passphrase));
+    let start = match plan {
+        Some(plan) => InitialState::Running(passphrase.into_iter().chain([plan]).collect()),
+        None => InitialState::New(passphrase),
+    };
+    report_new_recipe(terminal, &recipe, path, start);
     Ok(())
 }
 
@@ -154,6 +165,8 @@ enum InitialState {
     New(Option<String>),
     /// It describes a cluster that was built from the built-in recipe.
     Continued,
+    /// It describes a cluster that was set up by hand. The texts are the steps that move it.
+    Running(Vec<String>),
 }
 
 /// Reports the new recipe and the next steps.
@@ -185,6 +198,7 @@ fn report_new_recipe(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start:
                 });
             first.into_iter().chain(steps).collect()
         }
+        InitialState::Running(steps) => steps,
         InitialState::Continued => vec![format!(
             "it continues the cluster that was built here, with the same lock. After an edit: {}",
             invocation.follow_up_command(commands[0])

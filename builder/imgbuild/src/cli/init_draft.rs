@@ -3,7 +3,9 @@
 use super::args::{AddressOrNone, InitArgs};
 use crate::failure::Result;
 use imgbuild_base::{Arch, Failure, NameError, with_causes};
-use imgbuild_recipe::draft::{DraftKernel, DraftWifi, RecipeDraft, Source, number_nodes};
+use imgbuild_recipe::draft::{
+    DraftKernel, DraftNode, DraftWifi, RecipeDraft, Source, number_nodes,
+};
 use imgbuild_recipe::resolved::{Board, Hardware, ImageFormat};
 use imgbuild_recipe::values::{HostPath, ValueError};
 use ipnet::IpNet;
@@ -54,6 +56,7 @@ pub(super) fn draft_from_flags(args: &InitArgs) -> Result<RecipeDraft> {
         wifi: None,
         ssh_keys: Vec::new(),
         nodes: args.node.clone(),
+        takeover: None,
     })
 }
 
@@ -61,6 +64,13 @@ pub(super) fn draft_from_flags(args: &InitArgs) -> Result<RecipeDraft> {
 fn default_network(address: IpAddr) -> Option<IpNet> {
     let length = if address.is_ipv4() { 24 } else { 64 };
     Some(IpNet::new(address, length).ok()?.trunc())
+}
+
+/// Returns the smallest network around `subnet` that has all nodes.
+pub(super) fn widen_subnet(subnet: IpNet, nodes: &[DraftNode]) -> IpNet {
+    let mut wider = std::iter::successors(Some(subnet), IpNet::supernet);
+    let found = wider.find(|wide| nodes.iter().all(|node| wide.contains(&node.address)));
+    found.unwrap_or(subnet)
 }
 
 pub(super) fn parse_machine_kind(answer: &str) -> Result<(Board, Hardware), String> {

@@ -14,6 +14,7 @@ mod flash;
 mod fleet;
 mod help;
 mod init;
+mod init_cluster;
 mod init_copy;
 mod init_draft;
 mod inspect;

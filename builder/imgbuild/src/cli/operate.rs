@@ -143,12 +143,15 @@ impl ClusterConnection {
         diagnose(&self.client, &self.addresses, checks)
     }
 
-    /// Queries the state of each node that is accessible over ssh.
-    pub(crate) fn query_nodes(&self) -> NodeReplies {
+    /// Queries the state of each node that is accessible over ssh, except the members in `skipped`.
+    pub(crate) fn query_nodes(&self, skipped: &[&str]) -> NodeReplies {
+        let mut all = self.all.clone();
+        all.members
+            .retain(|member| !skipped.contains(&member.node.as_deref().unwrap_or_default()));
         let keys = self.keys.as_ref();
         let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
-            let mut answers = node::query_health(&self.all, &keys.ssh, &self.disposable);
-            keys.cas.add_loaded(&self.all, &keys.ssh, &mut answers);
+            let mut answers = node::query_health(&all, &keys.ssh, &self.disposable);
+            keys.cas.add_loaded(&all, &keys.ssh, &mut answers);
             answers
         });
         answers.retain(|name, answer| answer.is_ok() || !self.closed.contains(name));

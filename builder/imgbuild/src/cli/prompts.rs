@@ -4,7 +4,7 @@
 use super::args::InitArgs;
 use super::init_draft::{
     default_arch, draft_from_flags, etcd_source, parse_hypervisor, parse_machine_kind,
-    parse_pi_model, passphrase_file, renumber_nodes, wifi_from_flags,
+    parse_pi_model, passphrase_file, renumber_nodes, widen_subnet, wifi_from_flags,
 };
 use super::ssh_keys;
 use crate::failure::{PrintError, Result};
@@ -69,6 +69,38 @@ impl<'a> Interview<'a> {
             missing: Vec::new(),
             draft,
         })
+    }
+
+    /// Starts from the members of a running cluster in `args.node`. The answers that are missing without a
+    /// terminal are assumed, because its owner gets a list to check.
+    pub(super) fn for_cluster(terminal: &'a Terminal, args: &'a InitArgs) -> Result<Self> {
+        let mut interview = Self::new(terminal, args)?;
+        if interview.prompting == Prompting::FlagsOnly {
+            interview.prompting = Prompting::Defaults;
+        }
+        if args.subnet.is_none() {
+            interview.draft.subnet = interview
+                .draft
+                .subnet
+                .map(|it| widen_subnet(it, &args.node));
+        }
+        Ok(interview)
+    }
+
+    /// Returns the file with the key of a running cluster's CA, if the owner names it.
+    pub(super) fn ask_ca_key(&self) -> Result<Option<PathBuf>> {
+        if self.args.cluster.ca_key.is_some() || self.prompting != Prompting::Ask {
+            return Ok(self.args.cluster.ca_key.clone());
+        }
+        loop {
+            match &*self.read_answer("File with the CA's private key [none]: ")? {
+                "" | NONE => return Ok(None),
+                file if Path::new(file).is_file() => return Ok(Some(file.into())),
+                file => self
+                    .terminal
+                    .print_rejection(&format!("  {file} is not a file")),
+            }
+        }
     }
 
     /// Prompts for the remaining values and returns the draft.
@@ -182,7 +214,9 @@ impl<'a> Interview<'a> {
         };
         if args.subnet.is_none() && self.draft.subnet.is_some() {
             let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
-            self.resolve_required("--subnet", question, None, &|draft, answer| {
+            let guess = (args.cluster.from_cluster.as_ref())
+                .and(self.draft.subnet.map(|it| it.to_string()));
+            self.resolve_required("--subnet", question, guess, &|draft, answer| {
                 draft.subnet = (answer != NONE)
                     .then(|| parse_subnet(answer))
                     .transpose()

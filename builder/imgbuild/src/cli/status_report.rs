@@ -9,11 +9,12 @@ use crate::invocation::CliInvocation;
 use crate::messages::operate as messages;
 use crate::terminal::Terminal;
 use imgbuild_base::{Epoch, Events};
-use imgbuild_cluster::admin;
+use imgbuild_cluster::{RecipeFiles, admin};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::preview::find_stored_layers;
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::epoch::system_time;
+use imgbuild_engine::project::authority::create_composer;
+use imgbuild_engine::project::epoch::{BuildTimes, system_time};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
 use imgbuild_engine::resources::store_path;
@@ -22,6 +23,7 @@ use imgbuild_operate::diagnosis::{Checks, ComparedSize, Diagnosis};
 use imgbuild_operate::node::NodeReplies;
 use imgbuild_operate::status::{ClusterRecords, assess_cluster};
 use imgbuild_operate::survey::Survey;
+use imgbuild_operate::takeover::TakeoverCheck;
 use std::path::PathBuf;
 
 /// The answers of the members and the nodes.
@@ -41,7 +43,7 @@ impl Examination {
             diagnosis.read_updates(&cluster.client);
         }
         // Last, or else a node that starts meanwhile would seem to have etcd, but no ssh server.
-        let nodes = cluster.query_nodes();
+        let nodes = cluster.query_nodes(&diagnosis.survey.list_foreign());
         diagnosis.consider_nodes(&nodes);
         Self { diagnosis, nodes }
     }
@@ -50,8 +52,7 @@ impl Examination {
 /// Turns examinations into reports.
 pub(super) struct Reporter<'a> {
     pub(super) cluster: &'a ClusterConnection,
-    /// The recipe as it was typed.
-    name: &'a str,
+    args: &'a ClusterArgs,
     global: &'a GlobalArgs,
     project: Project,
     lock: Option<Lock>,
@@ -75,7 +76,7 @@ impl<'a> Reporter<'a> {
         }
         Ok(Self {
             cluster,
-            name: &args.name,
+            args,
             global,
             lock,
             out: args.out.clone().unwrap_or_else(|| project.out_path()),
@@ -95,10 +96,11 @@ impl<'a> Reporter<'a> {
             store: self.global.store.as_deref(),
             addresses: &cluster.addresses,
             cas: &cluster.credentials.ca,
+            takeover: &self.check_takeover(&diagnosis.survey),
         };
         let expected = ExpectedCluster {
             nodes,
-            recipe: self.name,
+            recipe: &self.args.name,
             upkeep: &MaintenanceHints::of(&self.project),
             administrator: cluster.credentials.validity(),
             now: system_time(),
@@ -115,6 +117,37 @@ impl<'a> Reporter<'a> {
             packages_locked: report.packages_locked.map(Epoch::seconds),
             ..self.create_message(&diagnosis.survey, nodes, report.advice)
         }
+    }
+
+    fn check_takeover(&self, survey: &Survey) -> Vec<Advice> {
+        if survey.list_foreign().is_empty() {
+            return Vec::new();
+        }
+        let (recipe, lock, sources) = (
+            &self.project.recipe,
+            self.lock.as_ref(),
+            RecipeFiles::default(),
+        );
+        let composer = self
+            .cluster
+            .secret
+            .as_ref()
+            .zip(lock)
+            .and_then(|(secret, lock)| {
+                let (files, issuance) = (
+                    self.args.keys.authority.files(),
+                    BuildTimes::of(lock).ok()?.issuance(lock),
+                );
+                create_composer(&self.project, &files, secret, issuance, &sources).ok()
+            });
+        let check = TakeoverCheck {
+            recipe,
+            lock,
+            composer: composer.as_ref(),
+            client: &self.cluster.client,
+            survey,
+        };
+        check.run(&Vec::from_iter(recipe.members()))
     }
 
     /// Describes only the members, because the last answers of their nodes no longer hold.

@@ -220,7 +220,7 @@ fn check_versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<
         .flat_map(|member| &member.answer)
         .map(|answer| &*answer.status.version)
         .collect();
-    if versions.len() > 1 {
+    if versions.len() > 1 && survey.list_foreign().is_empty() {
         let versions: Vec<&str> = versions.into_iter().collect();
         all.push(Advice {
             urgency: Urgency::Soon,

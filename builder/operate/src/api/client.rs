@@ -3,8 +3,8 @@ use super::channel::{self, MessageStream};
 use super::credentials::Credentials;
 use super::endpoint::Endpoint;
 use super::error::{ApiError, CredentialsError};
+use super::handshake::{Handshake, NoCertificate, shake_hands};
 use super::proto::{self, SnapshotChunk};
-use super::refusal::read_refusal;
 use imgbuild_base::Epoch;
 use imgbuild_pki::Certificate;
 use prost::Message;
@@ -39,6 +39,8 @@ const SLOWEST_READ_RATE: u64 = 2 << 20;
 pub struct ConnectionInfo {
     /// Expiry of the member's server certificate.
     pub certificate_until: Option<Epoch>,
+    /// Whether imgbuild has not issued that certificate, so that the member was set up by hand.
+    pub is_foreign: bool,
 }
 
 /// A blocking client for the members of one cluster. Must not be called from async code.
@@ -49,7 +51,7 @@ pub struct EtcdClient {
     calls: Http,
     /// Used for snapshots: times out per read instead of per response.
     streaming: Http,
-    tls: Arc<rustls::ClientConfig>,
+    tls: rustls::ClientConfig,
 }
 
 impl EtcdClient {
@@ -99,7 +101,7 @@ impl EtcdClient {
             calls: calls().build().map_err(|e| fail("HTTP", &e))?,
             streaming: (calls().read_timeout(CHUNK_TIMEOUT).build())
                 .map_err(|e| fail("HTTP", &e))?,
-            tls: Arc::new(tls),
+            tls,
         })
     }
 
@@ -116,11 +118,30 @@ impl EtcdClient {
         Ok((status.into(), connection))
     }
 
+    pub(crate) fn shake_hands(&self, at: &Endpoint) -> Handshake {
+        shake_hands(self.tls.clone(), at)
+    }
+
+    pub(crate) fn shake_hands_without_certificate(&self, at: &Endpoint) -> Handshake {
+        let mut tls = self.tls.clone();
+        tls.client_auth_cert_resolver = Arc::new(NoCertificate);
+        shake_hands(tls, at)
+    }
+
+    /// Returns the certificate that a member presents to clients.
+    pub(crate) fn read_certificate(&self, at: &Endpoint) -> Result<Option<Certificate>, ApiError> {
+        let call = self
+            .calls
+            .post(channel::method_url(at, "Maintenance/Status"));
+        let response = channel::send_request(at, call.timeout(REQUEST_TIMEOUT), ());
+        Ok(find_certificate(&self.runtime.block_on(response)?))
+    }
+
     fn explain_closed_connection(&self, error: ApiError) -> ApiError {
         if let ApiError::Silent { at, source } = &error
             && !source.is_connect()
             && !source.is_timeout()
-            && let Some(why) = read_refusal(&self.tls, at)
+            && let Handshake::Refused(why) = self.shake_hands(at)
         {
             return ApiError::Refused {
                 at: at.clone(),
@@ -327,12 +348,17 @@ impl EtcdClient {
     }
 }
 
+fn find_certificate(response: &Response) -> Option<Certificate> {
+    let der = response.extensions().get::<TlsInfo>()?.peer_certificate()?;
+    Certificate::from_der(der.to_vec()).ok()
+}
+
 fn connection_info(response: &Response) -> ConnectionInfo {
-    let info = response.extensions().get::<TlsInfo>();
-    let certificate = info
-        .and_then(|info| info.peer_certificate())
-        .and_then(|der| Certificate::from_der(der.to_vec()).ok());
+    let certificate = find_certificate(response);
     ConnectionInfo {
+        is_foreign: certificate
+            .as_ref()
+            .is_some_and(|leaf| !leaf.is_from_imgbuild()),
         certificate_until: certificate.map(|certificate| certificate.validity().not_after()),
     }
 }

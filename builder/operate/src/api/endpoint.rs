@@ -1,5 +1,7 @@
 use imgbuild_base::{Classified, ErrorClass, Failure};
 use std::fmt;
+use std::io;
+use std::net::SocketAddr;
 use std::str::FromStr;
 
 /// A member's client URL: `https://HOST:PORT`.
@@ -10,6 +12,22 @@ impl Endpoint {
     /// Returns the endpoint for a local port that is forwarded to a member.
     pub fn loopback(port: u16) -> Self {
         Self(format!("https://127.0.0.1:{port}"))
+    }
+
+    pub(crate) fn has_tls(&self) -> bool {
+        self.0.starts_with("https:")
+    }
+
+    /// Returns the name or address, without brackets.
+    pub(crate) fn host(&self) -> String {
+        let url = reqwest::Url::parse(&self.0).ok();
+        let host = url.as_ref().and_then(reqwest::Url::host_str);
+        host.unwrap_or_default().trim_matches(['[', ']']).to_owned()
+    }
+
+    pub(crate) fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        let url = reqwest::Url::parse(&self.0).map_err(io::Error::other)?;
+        url.socket_addrs(|| None)
     }
 }
 

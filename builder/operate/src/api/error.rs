@@ -90,6 +90,14 @@ impl ApiError {
         self.is_refused_with("role name not found")
     }
 
+    pub(super) fn is_auth_disabled(&self) -> bool {
+        self.is_refused_with("authentication is not enabled")
+    }
+
+    pub(super) fn is_failed_login(&self) -> bool {
+        self.is_refused_with("authentication failed")
+    }
+
     pub(super) fn is_existing_role(&self) -> bool {
         self.is_refused_with("role name already exists")
     }

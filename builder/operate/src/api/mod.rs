@@ -10,10 +10,11 @@ mod client;
 mod credentials;
 mod endpoint;
 mod error;
+mod handshake;
 mod keys;
 mod proto;
-mod refusal;
 mod roles;
+mod users;
 
 pub(crate) use answers::KeyHash;
 pub use answers::{Alarm, AlarmKind, EndpointStatus, KeyAccess, Member, MemberId};
@@ -25,5 +26,7 @@ pub(crate) use error::{
     EXPIRED_HINT, WRONG_CLUSTER_HINT, expiry_date, is_refused_as_expired, is_refused_certificate,
     is_untrusted_certificate, start_date,
 };
+pub(crate) use handshake::Handshake;
 pub use keys::Lease;
 pub use proto::SnapshotChunk;
+pub(crate) use users::{AuthState, Grant};

@@ -307,7 +307,7 @@ pub(super) struct LeaseTimeToLiveResponse {
     pub(super) keys: Vec<Vec<u8>>,
 }
 
-/// Request message for `RoleAdd`, `RoleDelete` and `RoleGet`.
+/// Request message for `RoleAdd`, `RoleDelete`, `RoleGet` and `UserGet`.
 #[derive(Message)]
 pub(super) struct RoleRequest {
     #[prost(string, tag = "1")]
@@ -334,4 +334,29 @@ pub(super) struct RoleGrantPermissionRequest {
 pub(super) struct RoleGetResponse {
     #[prost(message, repeated, tag = "2")]
     pub(super) perm: Vec<Permission>,
+}
+
+/// Response message for `UserList`, `UserGet` and `RoleList`.
+#[derive(Message)]
+pub(super) struct NamesResponse {
+    #[prost(string, repeated, tag = "2")]
+    pub(super) names: Vec<String>,
+}
+
+/// A `Permission` for a range of keys that need not be text.
+#[derive(Message)]
+pub(super) struct RangePermission {
+    #[prost(int32, tag = "1")]
+    pub(super) perm_type: i32,
+    #[prost(bytes, tag = "2")]
+    pub(super) key: Vec<u8>,
+    #[prost(bytes, tag = "3")]
+    pub(super) range_end: Vec<u8>,
+}
+
+/// A `RoleGetResponse` with such permissions.
+#[derive(Message)]
+pub(super) struct RangePermissions {
+    #[prost(message, repeated, tag = "2")]
+    pub(super) perm: Vec<RangePermission>,
 }

@@ -117,8 +117,8 @@ fn config_txt_error(node: &str) -> AnyError {
 fn untrusted_ca_error(node: &str) -> AnyError {
     let text = format!("{node} would trust only a CA that the other members do not use");
     Failure::Cluster.error(text).hint(
-        "members must trust both CAs for a while: `imgbuild renew NAME --ca` does that for a CA derived from the \
-         cluster's secret. To replace an external CA, stop all members first",
+        "undo that change in [pki]. `imgbuild renew NAME --ca` replaces any CA with one that is derived from the \
+         secret. For a different CA of your own, build a new cluster, and restore a snapshot into it",
     )
 }
 

@@ -16,8 +16,8 @@ mod device_trees;
 mod doubts;
 mod etcd_location;
 mod facts;
+mod first_users;
 mod forecast;
-mod gateway;
 mod generation_file;
 mod keep_ids;
 mod machine;
@@ -47,7 +47,7 @@ pub use new_generation::NewGeneration;
 pub use obstacle::{Obstacle, ObstacleKind};
 pub(crate) use pending::require_deployed;
 pub use rollout::RolloutRecorder;
-pub use run::{ConsentFn, DeployCallbacks, run};
+pub use run::{ConsentFn, DeployCallbacks, Question, run};
 pub use versions::{VersionChangeError, check_versions};
 
 use crate::data_loss::PlannedReboot;

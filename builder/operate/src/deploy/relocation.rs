@@ -7,8 +7,8 @@ use super::run::{
     DeployCallbacks, check_data_in_ram, create_planner, describe_plans, identify_deploy,
 };
 use super::{
-    DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, check_versions, clocks,
-    obstacle, space,
+    DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, Question, check_versions,
+    clocks, first_users, obstacle, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FileRole, NodeError, RemoteNode, query_each};
@@ -95,6 +95,7 @@ impl Relocation<'_> {
             (self.callbacks.report)(OperationStage::Planned(&nodes));
         }
         doubts.iter().for_each(|doubt| request.events.warn(doubt));
+        let removes_users = first_users::warn(request, &access.client, &survey, &plans)?;
         obstacle::check(&plans, self.options, &request.events)?;
         let cx = access.rollout_context(request, &self.options.rollout);
         check_data_in_ram(cx, &plans, self.options)?;
@@ -110,7 +111,10 @@ impl Relocation<'_> {
             return Ok(());
         }
         if !doubts.is_empty() {
-            (self.callbacks.consent)()?;
+            (self.callbacks.consent)(Question::Continue)?;
+        }
+        if removes_users {
+            (self.callbacks.consent)(Question::RemoveUsers)?;
         }
         clocks::advance(&Vec::from_iter(&plans), &survey, cx)?;
         let deploy = &DeployRollout {

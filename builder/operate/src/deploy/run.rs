@@ -2,19 +2,18 @@
 
 use super::ca_restart::RefusedPeers;
 use super::comparison::AbandonedTrial;
-use super::gateway::warn_about_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, RolloutRecorder};
 use super::{
     DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location,
-    obstacle, space,
+    first_users, obstacle, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
 use crate::rollout::{RolloutContext, RolloutOutcome, RolloutProgress};
 use crate::stage::{DeployReport, NodeReport, OperationStage, StageCallback};
 use crate::survey::Survey;
-use crate::{admin_copies, defrag, moved_nodes};
+use crate::{admin_copies, defrag, moved_nodes, takeover};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
@@ -33,7 +32,15 @@ use std::time::Duration;
 const RENEW_SSH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Called after warnings about the plan, before any node changes. An error ends the deploy.
-pub type ConsentFn<'a> = &'a dyn Fn() -> Result<(), AnyError>;
+pub type ConsentFn<'a> = &'a dyn Fn(Question) -> Result<(), AnyError>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// About a surprise that loses nothing.
+    Continue,
+    /// Whether etcd's users, roles and permissions that were made by hand may be removed.
+    RemoveUsers,
+}
 
 #[derive(Clone, Copy)]
 pub struct DeployCallbacks<'a> {
@@ -48,7 +55,14 @@ impl<'a> DeployCallbacks<'a> {
     pub fn with_recorder(record: RolloutRecorder<'a>, report: StageCallback<'a>) -> Self {
         Self {
             record,
-            consent: &|| Ok(()),
+            consent: &|question| match question {
+                Question::Continue => Ok(()),
+                Question::RemoveUsers => {
+                    let error =
+                        Failure::Cluster.error("the recipe's etcd users have not been deployed");
+                    Err(error.hint("run `imgbuild deploy NAME` first"))
+                }
+            },
             report,
         }
     }
@@ -227,6 +241,8 @@ fn plan_and_apply(
         chosen.retain(|node| node.name.as_str() == name);
     }
     let survey = Survey::take(&access.client, &access.addresses.members);
+    takeover::require_moved(&survey, &chosen)?;
+    takeover::require_setting(&request.project.recipe, &survey)?;
     // A deploy to a cluster that is down is a repair.
     let is_down =
         survey.failure_tolerance().is_none() && request.project.recipe.members().next().is_some();
@@ -252,7 +268,8 @@ fn plan_and_apply(
         // A node has come up during the build.
         access.check_keys(request)?.require_answers(&names)?;
     }
-    warn_about_first_users(&request.project.recipe, &planned, events)?;
+    let removes_users = options.goal == DeployGoal::Built
+        && first_users::warn(request, &access.client, &survey, &planned)?;
     note_renewals(&planned, events);
     let (mut nodes, doubts) = describe_plans(request, options.goal, &planned);
     report(OperationStage::Planned(&nodes));
@@ -264,7 +281,10 @@ fn plan_and_apply(
     space::check(uploads.map(|upload| &upload.placement))?;
     if !options.dry_run {
         if !doubts.is_empty() {
-            (callbacks.consent)()?;
+            (callbacks.consent)(Question::Continue)?;
+        }
+        if removes_users {
+            (callbacks.consent)(Question::RemoveUsers)?;
         }
         if attempt == Attempt::First
             && planned

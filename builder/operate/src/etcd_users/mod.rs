@@ -5,6 +5,7 @@
 //! list, which replaces its own until its next deploy. If the data has that list already, it also gets the mark.
 
 mod choice;
+pub(crate) mod existing;
 
 use crate::cluster_access::ClusterAccess;
 use crate::leadership::SETTLE_TIMEOUT;
@@ -31,7 +32,7 @@ impl JoiningUsers {
         node: MemberNode<'_>,
     ) -> Result<(), AnyError> {
         let users = agent.read_users(&node.etcd.data_dir)?;
-        if !users.is_too_old || recipe.rights.is_none() && users.own.is_none() {
+        if !users.is_too_old || recipe.applied_rights().is_none() && users.own.is_none() {
             return Ok(());
         }
         let name = agent.name;
@@ -57,7 +58,7 @@ impl JoiningUsers {
         };
         let newcomer = read(&newcomer)?;
         let mut members = Vec::from_iter(recipe.members().filter(is_member));
-        if recipe.rights.is_none() && newcomer.own.is_none() {
+        if recipe.applied_rights().is_none() && newcomer.own.is_none() {
             members.clear();
         }
         // A member that does not respond must not stand in the way. Without any, the newcomer applies nothing.
@@ -181,7 +182,7 @@ fn choose_list(
         _ if users.is_deployed => (users, Provenance::Cluster),
         _ => (users, Provenance::Unknown),
     });
-    let has_users = request.project.recipe.rights.is_some();
+    let has_users = request.project.recipe.applied_rights().is_some();
     match choice::choose_for_restore(&Vec::from_iter(members), has_users) {
         choice::Choice::NoList => Ok(None),
         choice::Choice::Confirmed(list) => Ok(Some(list)),

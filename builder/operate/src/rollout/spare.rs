@@ -133,8 +133,7 @@ fn find_trial<'a>(
         let name = other.name.as_str();
         let counts = peers.iter().any(|it| it.name == name)
             || is_member && cx.member_address(name).is_some();
-        let is_asked =
-            counts && other.access.deploy && name != node && !cx.options.is_ignored(name);
+        let is_asked = counts && other.access.deploy && name != node && !is_exempt(cx, name);
         is_asked.then(|| RemoteNode::find(name, cx.addresses, cx.keys).ok())?
     });
     let others: Vec<RemoteNode<'a>> = others.collect();
@@ -160,6 +159,17 @@ fn find_trial<'a>(
     })
 }
 
+/// Whether a node's agent is not asked. A member that is not yet moved has none.
+fn is_exempt(cx: RolloutContext<'_>, name: &str) -> bool {
+    let is_foreign = || {
+        let answer = cx
+            .member_address(name)
+            .and_then(|it| cx.client.status(&it.endpoint).ok());
+        answer.is_some_and(|(_, connection)| connection.is_foreign)
+    };
+    cx.options.is_ignored(name) || cx.recipe.cluster.is_taking_over && is_foreign()
+}
+
 /// Whether a node with this problem keeps the others from stopping.
 pub(super) const fn blocks_others(problem: &NodeProblem) -> bool {
     matches!(
@@ -174,7 +184,7 @@ fn peers_to_check<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNo
     for peer in &cx.recipe.nodes {
         let name = peer.name.as_str();
         if name == node
-            || cx.options.is_ignored(name)
+            || is_exempt(cx, name)
             || peer.checks.is_empty() && peer.after_restart.is_empty()
         {
             continue;

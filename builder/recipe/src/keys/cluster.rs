@@ -10,7 +10,13 @@ pub(crate) static CLUSTER: Section = Section {
     name: "cluster",
     doc: "The cluster's identity.",
     overrides: None,
-    own: &[&NAME.spec, &TOKEN.spec, &ETCD.spec, &EDITION.spec],
+    own: &[
+        &NAME.spec,
+        &TOKEN.spec,
+        &ETCD.spec,
+        &TAKEOVER.spec,
+        &EDITION.spec,
+    ],
 };
 
 pub(crate) static NAME: Key<ClusterName, Required> = Key::required(
@@ -36,6 +42,15 @@ pub(crate) static ETCD: Key<bool, Required> = Key::default(
      adds, and are built, deployed and renewed in the same way.",
 )
 .cluster_only("a node that only uses the cluster has `member = false`");
+
+pub(crate) static TAKEOVER: Key<bool, Required> = Key::default(
+    "takeover",
+    &BooleanForm,
+    "false",
+    "Whether members that were set up by hand may still be in the cluster. Nodes then accept peer certificates \
+     for the members' addresses, and leave etcd's users, tokens and history alone.",
+)
+.cluster_only("it applies to all members");
 
 pub(crate) static EDITION: Key<u8, Required> = Key::default(
     "edition",

@@ -205,7 +205,10 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     let rights = etcd_table.as_ref().map_err(|&reported| reported);
     let rights = rights.and_then(|table| rights::read(table, declared));
     let tuning = match (&etcd_table, &defaults) {
-        (Ok(table), Ok(defaults)) => tuning::read(table, defaults),
+        (Ok(table), Ok(defaults)) => {
+            let is_taking_over = cluster.as_ref().is_ok_and(|cluster| cluster.is_taking_over);
+            tuning::read(table, defaults, is_taking_over)
+        }
         (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
     };
     let image_read = image
@@ -345,6 +348,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
 fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
     let name = table.get(&keys::cluster::NAME);
     let token = table.get_optional(&keys::cluster::TOKEN);
+    let takeover = table.get(&keys::cluster::TAKEOVER);
     let edition = table.get(&keys::cluster::EDITION)?.value;
     let name = name?.value;
     let token = match token? {
@@ -359,6 +363,7 @@ fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
     Ok(Cluster {
         name,
         token,
+        is_taking_over: takeover?.value,
         is_unchecked: edition == 1,
     })
 }

@@ -6,6 +6,7 @@ use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::etcd as keys;
 use crate::keys::texts::ListenSetting;
 use crate::resolved::{AdvertisedUrls, Board, Etcd, Tuning, Warning};
+use crate::values::AutoCompaction;
 use imgbuild_base::{Arch, ByteSize};
 use std::collections::BTreeMap;
 
@@ -53,9 +54,16 @@ pub(super) struct ClusterTuning {
 pub(super) fn read(
     table: &Table<'_>,
     defaults: &TuningDefaults,
+    is_taking_over: bool,
 ) -> Result<ClusterTuning, Reported> {
     let snapshot_count = table.get_optional(&keys::SNAPSHOT_COUNT);
-    let auto_compaction = table.get(&keys::AUTO_COMPACTION);
+    let auto_compaction = match table.span_of(&keys::AUTO_COMPACTION) {
+        // The leader compacts for all members.
+        None if is_taking_over => table
+            .get(&keys::AUTO_COMPACTION)
+            .map(|_| AutoCompaction::Off),
+        _ => table.get(&keys::AUTO_COMPACTION).map(|found| found.value),
+    };
     let log_level = table.get(&keys::LOG_LEVEL);
     let metrics = table
         .get(&keys::METRICS)
@@ -72,7 +80,7 @@ pub(super) fn read(
         election_ms,
         snapshot_count: snapshot_count?.map(|found| found.value),
         quota: quota?,
-        auto_compaction: auto_compaction?.value,
+        auto_compaction: auto_compaction?,
         log_level: log_level?.value,
         metrics: metrics?.0,
         listeners: listeners?,

@@ -56,7 +56,10 @@ pub(super) fn check(root: &Table<'_>) -> Result<(), Reported> {
     let reason = NoEffectReason::NoEtcd;
     let all = [
         reason.reject_keys(root, &[&keys::ETCD, &keys::SNAPSHOTS]),
-        reason.reject_keys(&root.section(&keys::CLUSTER)?, &[&cluster::TOKEN]),
+        reason.reject_keys(
+            &root.section(&keys::CLUSTER)?,
+            &[&cluster::TOKEN, &cluster::TAKEOVER],
+        ),
         reason.reject_keys(&root.section(&keys::FIREWALL)?, &FIREWALL),
         reason.reject_keys(&root.section(&keys::PKI)?, &[&pki::EXTRA_SANS]),
         url.map_or(Ok(()), Err),

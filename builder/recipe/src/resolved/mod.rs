@@ -68,8 +68,8 @@ pub use node::{MemberNode, Node};
 pub use part::{ClusterRole, MemberSettings, NodeBinaries};
 pub use peers::{PEER_HOSTS, PEER_NAMES, PeerFilter};
 pub use pki::{
-    CertificatePlacement, FilePair, KeyMode, LeafPki, NodePair, NodePki, Pki, PkiAuthority,
-    PkiClient, PkiFiles, PkiLayout, PkiServer, ServiceAuthority,
+    CertificatePlacement, DerivedAuthority, FilePair, KeyMode, LeafPki, NodePair, NodePki, Pki,
+    PkiAuthority, PkiClient, PkiFiles, PkiLayout, PkiServer, ServiceAuthority,
 };
 pub use program::GoProgram;
 pub use protection::{BootKeyFiles, Encryption, SecureBoot};
@@ -228,6 +228,13 @@ impl Recipe {
         self.all_nodes().etcd_sources()
     }
 
+    /// Returns the users and roles that members apply to the cluster. During a takeover, it keeps its own.
+    pub fn applied_rights(&self) -> Option<&EtcdAccess> {
+        self.rights
+            .as_ref()
+            .filter(|_| !self.cluster.is_taking_over)
+    }
+
     /// Returns the access granted to a client certificate with this common name.
     pub fn access_of(&self, common_name: &str) -> ClientAccess<'_> {
         let Some(rights) = &self.rights else {
@@ -265,6 +272,9 @@ pub struct Cluster {
     pub name: ClusterName,
     /// etcd's `initial-cluster-token`.
     pub token: ClusterToken,
+    /// Whether members that were set up by hand may be in the cluster.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_taking_over: bool,
     /// Whether the recipe was written for edition 1: see [`Recipe::list_edition_changes`].
     #[serde(skip)]
     pub(crate) is_unchecked: bool,

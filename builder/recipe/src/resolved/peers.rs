@@ -19,12 +19,12 @@ pub enum PeerFilter<'a> {
     /// The recipe's [`PEER_NAMES`].
     CommonNames(&'a [String]),
     /// The recipe's [`PEER_HOSTS`]. Client certificates have no SANs.
-    Hosts,
+    Hosts(&'a [String]),
 }
 
 impl PeerFilter<'_> {
     pub const fn is_from_recipe(self) -> bool {
-        matches!(self, Self::CommonNames(_) | Self::Hosts)
+        matches!(self, Self::CommonNames(_) | Self::Hosts(_))
     }
 }
 
@@ -35,8 +35,8 @@ impl Recipe {
             Some(OptionValue::List(list)) if !list.is_empty() => Some(list.as_slice()),
             _ => None,
         };
-        if list(PEER_HOSTS).is_some() {
-            return PeerFilter::Hosts;
+        if let Some(hosts) = list(PEER_HOSTS) {
+            return PeerFilter::Hosts(hosts);
         }
         let Some(names) = list(PEER_NAMES) else {
             return PeerFilter::Default;

@@ -195,19 +195,37 @@ pub struct LeafPki {
 #[serde(rename_all = "kebab-case", tag = "from")]
 pub enum PkiAuthority {
     /// A CA derived from the cluster's secret.
-    Derived {
-        /// Determined by the cluster's layout.
-        common_name: &'static str,
-        key: KeyKind,
-        /// Validity of the CA certificate in days.
-        days: u32,
-    },
+    Derived(DerivedAuthority),
     Own {
         /// The file with the CA certificate and its chain.
         cert: UserFilePath,
         /// The key file, unless it is passed on the command line.
         key: Option<UserFilePath>,
+        /// The CA that replaces it. The recipe has that one once it no longer names the files.
+        #[serde(skip)]
+        successor: DerivedAuthority,
     },
+}
+
+impl PkiAuthority {
+    /// Returns the settings for the generations that are not the owner's.
+    pub const fn derived(&self) -> DerivedAuthority {
+        match *self {
+            Self::Derived(derived)
+            | Self::Own {
+                successor: derived, ..
+            } => derived,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct DerivedAuthority {
+    /// Determined by the cluster's layout.
+    pub common_name: &'static str,
+    pub key: KeyKind,
+    /// Validity of the CA certificate in days.
+    pub days: u32,
 }
 
 /// The set of certificate files on a node, and their directory.

@@ -24,6 +24,7 @@ fn make_draft(
     let subnet: IpNet = subnet.parse().unwrap();
     let gateway = gateway.map(|text| text.parse().unwrap());
     RecipeDraft {
+        takeover: None,
         format: None,
         name: "home".parse().unwrap(),
         board,

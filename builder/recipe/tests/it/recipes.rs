@@ -5,8 +5,8 @@ use imgbuild_recipe::RECIPE;
 use imgbuild_recipe::etcd_options::OptionValue;
 use imgbuild_recipe::language::{DefaultSpec, Section, ValueShape};
 use imgbuild_recipe::resolved::{
-    Addressing, ArchiveComponent, ConsoleAccess, DiskSize, EtcdSource, KeyKind, MemberNode,
-    PkiAuthority, Warning,
+    Addressing, ArchiveComponent, ConsoleAccess, DerivedAuthority, DiskSize, EtcdSource, KeyKind,
+    MemberNode, PkiAuthority, Warning,
 };
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, San};
 use imgbuild_recipe::{LockInputs, Recipe, builtin, load, reference};
@@ -218,11 +218,11 @@ fn resolves_every_kind_of_certificate() {
     let pki = &recipe.pki;
     assert_eq!(
         pki.authority,
-        PkiAuthority::Derived {
+        PkiAuthority::Derived(DerivedAuthority {
             common_name: "etcd-ca",
             key: KeyKind::Rsa4096,
             days: 7300
-        }
+        })
     );
     let (first, second) = (recipe.nodes[0].pki.leaf, recipe.nodes[1].pki.leaf);
     assert_eq!(
@@ -264,7 +264,7 @@ fn resolves_every_kind_of_certificate() {
     );
     assert!(matches!(
         &own.pki.authority,
-        PkiAuthority::Own { cert, key: Some(key) } if (cert.as_str(), key.as_str()) == ("../ca.crt", "/ca.key")
+        PkiAuthority::Own { cert, key: Some(key), .. } if (cert.as_str(), key.as_str()) == ("../ca.crt", "/ca.key")
     ));
 }
 

@@ -36,6 +36,7 @@ fn refusals_of_a_real_etcd_are_recognised() {
     let large = "x".repeat(1 << 20);
     assert!(client.put(at, "key", &large).unwrap_err().is_no_space());
 
+    assert!(!client.is_auth_enabled(at).unwrap());
     for line in [
         "user add root --no-password",
         "user grant-role root root",
@@ -43,6 +44,7 @@ fn refusals_of_a_real_etcd_are_recognised() {
     ] {
         must(&mut cluster.ctl(&Vec::from_iter(line.split(' '))));
     }
+    assert!(client.is_auth_enabled(at).unwrap());
     let pki = cluster.dir.path().join("node/etc/kubernetes/pki/etcd");
     let read = |name: &str| fs_err::read(pki.join(name)).unwrap();
     let unknown_user = EtcdClient::new(&Credentials {

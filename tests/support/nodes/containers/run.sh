@@ -1,7 +1,8 @@
 #!/bin/sh
 # usage: run.sh DIR IMAGES GATEWAY/PREFIX NODE...
 #
-# Runs the nodes of IMAGES/NODE.img as containers on a private bridge, until standard input ends. DIR must be empty.
+# Runs the nodes of IMAGES/NODE.img as containers on a private bridge, until standard input ends. Each line of
+# that names another node to start. DIR must be empty.
 #
 # Only this script is the host's root. All others run in a user namespace whose IDs own nothing on the host, so the
 # kernel denies them its clock, sysctls, devices, modules and network.
@@ -98,11 +99,17 @@ address add $gateway dev switch
 link set switch up
 END
 
-index=0
-for node; do
+start_machine() {
     index=$((index + 1))
     spawn nsenter --target $holder --user --net --mount env -i PATH=/usr/sbin:/usr/bin \
-        sh "$dir/shared/machine.sh" "$dir/$node" "$cgroup/$node" $index
-done
+        sh "$dir/shared/machine.sh" "$dir/$1" "$cgroup/$1" $index
+}
+
+index=0
+for node; do start_machine "$node"; done
 echo $holder >"$dir/pid"
-while read -r _; do :; done
+while read -r node; do
+    extract_boot "$node"
+    chown -R $FIRST_ID:$FIRST_ID "$dir/$node"
+    start_machine "$node"
+done

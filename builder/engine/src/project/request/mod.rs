@@ -173,7 +173,7 @@ impl BuildRequest {
         let wanted = node_indices(&project.recipe, &options.nodes)?;
         let resources = Resources::for_lock(resources, &project.recipe, &lock, &events)?;
         let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, &events)?;
-        let own_authority = authority::check(&project, &options.authority, times.certificates)?;
+        let own_authority = authority::check(&project, &options.authority, times.issuance(&lock))?;
         let expiry = CertificateExpiry::new(&project, times.certificates, own_authority);
         if let Some(warning) = expiry.check(epoch::system_time(), options.on_expiry)? {
             events.warn(warning);

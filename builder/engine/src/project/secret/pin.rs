@@ -2,6 +2,7 @@
 
 use crate::lock::Lock;
 use crate::project::Project;
+use crate::project::authority::AuthorityFiles;
 use crate::project::epoch::BuildTimes;
 use crate::project::last_keys::find_last_keys;
 use crate::project::secret::SecretFile;
@@ -9,7 +10,6 @@ use crate::project::secret::history::{check_secret, is_unrelated, record_secret}
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Composer, KeyGenerations, RecipeFiles, RotationStage};
 use imgbuild_pki::{ClusterSecret, FormerSecret};
-use imgbuild_recipe::resolved::PkiAuthority;
 
 /// Writes the secret in `file` into the lock, and returns it.
 pub fn pin_secret(
@@ -66,7 +66,10 @@ fn find_latest_keys(
 ) -> Result<KeyGenerations, AnyError> {
     let recipe = &project.recipe;
     // The key of an own CA need not be on this machine.
-    if matches!(recipe.pki.authority, PkiAuthority::Own { .. }) {
+    if AuthorityFiles::default()
+        .find_generation(recipe, lock.keys())
+        .is_some()
+    {
         return Ok(lock.keys());
     }
     let (issuance, sources) = (BuildTimes::of(lock)?.issuance(lock), RecipeFiles::default());

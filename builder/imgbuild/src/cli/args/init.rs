@@ -4,6 +4,7 @@ use super::values::{WordParser, number_parser};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use imgbuild_base::{Arch, ClusterName};
+use imgbuild_operate::api::Endpoint;
 use imgbuild_recipe::builtin::{self, BuiltinRecipe};
 use imgbuild_recipe::draft::{DraftNode, Source, parse_address, parse_subnet};
 use imgbuild_recipe::resolved::{Board, Hardware, ImageFormat};
@@ -57,6 +58,40 @@ impl AddressOrNone {
     }
 }
 
+/// The way to a running cluster, with the names of etcdctl's options.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ExistingClusterArgs {
+    /// Describe the running etcd cluster that has this client URL. It is only read.
+    #[arg(
+        long,
+        value_name = "URL",
+        requires_all = ["cacert", "cert", "key"],
+        conflicts_with_all = ["from", "update", "no_etcd", "nodes"]
+    )]
+    pub(crate) from_cluster: Option<Endpoint>,
+
+    /// That cluster's CA certificate, which the recipe then names.
+    #[arg(long, value_name = "FILE", requires = "from_cluster")]
+    pub(crate) cacert: Option<PathBuf>,
+
+    /// A client certificate for it, with the role root if it has users.
+    #[arg(long, value_name = "FILE", requires = "from_cluster")]
+    pub(crate) cert: Option<PathBuf>,
+
+    /// The key of that client certificate.
+    #[arg(long, value_name = "FILE", requires = "from_cluster")]
+    pub(crate) key: Option<PathBuf>,
+
+    /// The private key of the CA, which the recipe then names. Builds need it.
+    #[arg(
+        id = "cakey",
+        long = "ca-key",
+        value_name = "FILE",
+        requires = "from_cluster"
+    )]
+    pub(crate) ca_key: Option<PathBuf>,
+}
+
 /// Options of `init`.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct InitArgs {
@@ -74,6 +109,9 @@ pub(crate) struct InitArgs {
         conflicts_with_all = ["board", "arch", "source", "no_etcd", "wifi", "hardware", "format"]
     )]
     pub(crate) from: Option<&'static BuiltinRecipe>,
+
+    #[command(flatten)]
+    pub(crate) cluster: ExistingClusterArgs,
 
     /// Update a copy that --from made to this version of the built-in recipe.
     ///

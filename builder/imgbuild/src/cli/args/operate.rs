@@ -247,6 +247,10 @@ pub(crate) struct DeployArgs {
     #[arg(long, conflicts_with = "rollback")]
     pub(crate) allow_revoked: bool,
 
+    /// Let the recipe's first etcd users replace those that were made by hand.
+    #[arg(long, conflicts_with = "rollback")]
+    pub(crate) remove_users: bool,
+
     /// First pin the nodes' current keys, UIDs and GIDs in the lock.
     #[arg(long, conflicts_with_all = ["rollback", "from"])]
     pub(crate) keep_ids: bool,

@@ -1,6 +1,8 @@
 //! Checks etcd's users against the generated certificates.
 
-use crate::resolved::{API_SERVER, EtcdAccess, HEALTHCHECK, Permission, ROOT, Recipe, Warning};
+use crate::resolved::{
+    API_SERVER, EtcdAccess, HEALTHCHECK, Permission, PkiAuthority, ROOT, Recipe, Warning,
+};
 
 /// The etcd key prefix that nodes use to coordinate updates (`overlays/updates/update`).
 const UPDATES: &str = "imgbuild/updates/";
@@ -28,7 +30,9 @@ pub(super) fn check(recipe: &Recipe, warnings: &mut Vec<Warning>) {
             .filter(|node| node.member().is_none())
             .map(|node| (node, node.pki.layout.client_name()))
     };
-    for user in &rights.users {
+    // Its owner issues certificates that the recipe does not list.
+    let has_own_ca = matches!(recipe.pki.authority, PkiAuthority::Own { .. });
+    for user in rights.users.iter().filter(|_| !has_own_ca) {
         let name = user.name.as_str();
         let made = clients().any(|client| client.common_name.as_ref() == Some(&user.name));
         let on_node = others().any(|(_, shown)| shown == name);

@@ -11,7 +11,7 @@ pub(super) use holders::assign_to_nodes as settle_nodes;
 
 use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 use crate::keys::pki as keys;
-use crate::resolved::{KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
+use crate::resolved::{DerivedAuthority, KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
 use crate::values::Vars;
 use authorities::Signers;
 use days::check_days;
@@ -92,6 +92,13 @@ fn read_authority(
     let cert = table.get_optional(&keys::CA_CERT);
     let key = table.get_optional(&keys::CA_KEY);
     let (kind, given_days, cert, key) = (kind?, given_days?, cert?, key?);
+    let derived = DerivedAuthority {
+        common_name,
+        key: (kind.as_ref().map(|kind| kind.value))
+            .or(leaves)
+            .unwrap_or(KeyKind::P256),
+        days: days?.value,
+    };
     let Some(cert) = cert else {
         if let Some(key) = key {
             return Err(table.checker().report(
@@ -100,14 +107,7 @@ fn read_authority(
                     .help("add `ca_cert = \"our-ca.crt\"`, or remove both"),
             ));
         }
-        return Ok(PkiAuthority::Derived {
-            common_name,
-            key: kind
-                .map(|kind| kind.value)
-                .or(leaves)
-                .unwrap_or(KeyKind::P256),
-            days: days?.value,
-        });
+        return Ok(PkiAuthority::Derived(derived));
     };
     let not_with_own = [
         kind.map(|kind| {
@@ -138,13 +138,14 @@ fn read_authority(
     Ok(PkiAuthority::Own {
         cert: cert.value,
         key: key.map(|key| key.value),
+        successor: derived,
     })
 }
 
 /// Returns the CA certificate's validity in days, if the recipe determines it.
 fn ca_validity_days(authority: &Result<PkiAuthority, Reported>) -> Option<u32> {
     match authority {
-        Ok(PkiAuthority::Derived { days, .. }) => Some(*days),
+        Ok(PkiAuthority::Derived(derived)) => Some(derived.days),
         Ok(PkiAuthority::Own { .. }) | Err(_) => None,
     }
 }
@@ -163,10 +164,8 @@ pub(super) fn read_node(
     let places = PkiPaths::read(table, &keys::NODE_FILES);
     let cluster = cluster?;
     let places = places.with_inherited(&cluster.places);
-    if let (Ok(Some(days)), PkiAuthority::Derived { days: most, .. }) =
-        (&days, &cluster.pki.authority)
-    {
-        check_days(table, &keys::LEAF_DAYS, days, Some(*most));
+    if let (Ok(Some(days)), PkiAuthority::Derived(authority)) = (&days, &cluster.pki.authority) {
+        check_days(table, &keys::LEAF_DAYS, days, Some(authority.days));
     }
     let settled = places.resolve(table);
     let (key, days, generation) = (key?, days?, generation?);

@@ -2,10 +2,13 @@
 //!
 //! The descriptions and defaults in the comments come from the key declarations.
 
-use crate::checker::KeyDeclaration;
+mod takeover;
+mod text;
+
+pub use takeover::{DraftMember, DraftTakeover, parse_certificate_name};
+
 use crate::keys::texts::{IpText, NodeAddress, Subnet};
 use crate::keys::{access, cluster, etcd, firewall, image, network, node, package, pki};
-use crate::language::{DefaultSpec, Section, ValueShape};
 pub use crate::resolved::EtcdSourceKind as Source;
 use crate::resolved::{Board, Hardware, ImageFormat};
 use crate::values::{Country, HostPath, SshKey, Ssid, ValueError};
@@ -13,6 +16,7 @@ use imgbuild_base::{Arch, ClusterName, NodeName};
 use ipnet::IpNet;
 use std::net::IpAddr;
 use std::str::FromStr;
+use text::{DraftText, to_string_array};
 use toml::Value;
 
 /// The settings for a new recipe. To validate them together, pass [`RecipeDraft::render`] to
@@ -35,6 +39,7 @@ pub struct RecipeDraft {
     pub wifi: Option<DraftWifi>,
     pub ssh_keys: Vec<SshKey>,
     pub nodes: Vec<DraftNode>,
+    pub takeover: Option<DraftTakeover>,
 }
 
 /// The origin of a new recipe's kernel.
@@ -195,6 +200,10 @@ impl RecipeDraft {
             Some(_) => page.write_commented_key(&cluster::TOKEN),
             None => page.write_key(&cluster::ETCD, false),
         }
+        if self.takeover.is_some() {
+            page.write_comment(cluster::TAKEOVER.spec.doc);
+            page.write_key(&cluster::TAKEOVER, true);
+        }
 
         page.start_section(&image::IMAGE, "[image]");
         page.write_key(&image::BOARD, self.board.as_str());
@@ -231,14 +240,22 @@ impl RecipeDraft {
         if let Some(source) = self.source {
             page.start_section(&etcd::ETCD, "[etcd]");
             page.write_key(&etcd::SOURCE, source.as_str());
-            if source != Source::Debian {
-                page.write_commented_key(&etcd::VERSION);
+            match &self.takeover {
+                _ if source == Source::Debian => {}
+                Some(takeover) => page.write_key(&etcd::VERSION, takeover.series.as_str()),
+                None => page.write_commented_key(&etcd::VERSION),
             }
             page.write_commented_key(&etcd::QUOTA);
             page.write_commented_key(&etcd::AUTO_COMPACTION);
         }
+        if let Some(takeover) = &self.takeover {
+            takeover.write_rights(&mut page);
+        }
 
         page.start_section(&pki::PKI, "[pki]");
+        if let Some(takeover) = &self.takeover {
+            takeover.write_authority(&mut page);
+        }
         if self.source.is_some() {
             page.write_commented_key(&pki::LAYOUT);
         }
@@ -298,6 +315,9 @@ impl RecipeDraft {
             if let Some(gateway) = node.gateway {
                 page.write_line(&format!("network.gateway = \"{gateway}\""));
             }
+            if let Some(takeover) = &self.takeover {
+                takeover.write_member(&mut page, &node.name, node.address);
+            }
         }
         page.text
     }
@@ -321,94 +341,5 @@ impl RecipeDraft {
              prints the settings of each node.",
             self.name
         ));
-    }
-}
-
-fn to_string_array(values: &[impl ToString]) -> Value {
-    values
-        .iter()
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .into()
-}
-
-/// A builder for the recipe text.
-#[derive(Default)]
-struct DraftText {
-    text: String,
-    told: Vec<&'static str>,
-}
-
-impl DraftText {
-    const WIDTH: usize = 96;
-
-    /// Appends a comment, wrapped to the line width.
-    fn write_comment(&mut self, words: &str) {
-        let mut line = "#".to_owned();
-        for word in words.split_whitespace() {
-            if line.len() + word.len() >= Self::WIDTH {
-                self.write_line(&line);
-                line = "#".to_owned();
-            }
-            line.push(' ');
-            line.push_str(word);
-        }
-        self.write_line(&line);
-    }
-
-    fn write_line(&mut self, line: &str) {
-        self.text.push_str(line);
-        self.text.push('\n');
-    }
-
-    /// Starts a section, with its description on first use.
-    fn start_section(&mut self, section: &'static Section, header: &str) {
-        self.write_line("");
-        if !self.told.contains(&section.name) {
-            self.write_comment(section.doc);
-            self.told.push(section.name);
-        }
-        self.write_line(header);
-    }
-
-    /// Writes a key and its value.
-    fn write_key(&mut self, key: &'static dyn KeyDeclaration, value: impl Into<Value>) {
-        self.write_line(&format!("{} = {}", key.spec().name, value.into()));
-    }
-
-    /// Writes a commented-out key with its description.
-    fn write_commented_key(&mut self, key: &'static dyn KeyDeclaration) {
-        self.write_commented_example(key, None);
-    }
-
-    /// Like `write_commented_key`, but `better` can replace the declaration's example value.
-    fn write_commented_example(&mut self, key: &'static dyn KeyDeclaration, better: Option<Value>) {
-        let key = key.spec();
-        let name = key.name;
-        match key.absent {
-            DefaultSpec::Default(value) => {
-                self.write_comment(key.doc);
-                self.write_line(&format!("# {name} = {value}"));
-            }
-            DefaultSpec::By(_) | DefaultSpec::Depends(_) | DefaultSpec::Inherited(_) => {
-                let holds = key.absent.describe();
-                self.write_comment(&format!("{} Default: {holds}.", key.doc));
-                if let Some(example) = better.or_else(|| example_value(&key.form.shape())) {
-                    self.write_line(&format!("# {name} = {example}"));
-                }
-            }
-            // Required keys are never commented out.
-            DefaultSpec::Mistake => {}
-        }
-    }
-}
-
-/// Returns a valid example value for `shape`.
-fn example_value(shape: &ValueShape) -> Option<Value> {
-    match shape {
-        ValueShape::Text(form) => Some(form.example.into()),
-        ValueShape::List(item) => Some(Value::Array(vec![example_value(item)?])),
-        ValueShape::Choice(choices) => Some(choices.first()?.name.into()),
-        _ => None,
     }
 }
