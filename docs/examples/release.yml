@@ -1,6 +1,6 @@
 # A GitHub Actions workflow for a repository that holds recipes, their locks, and this file as
 # .github/workflows/release.yml. Every change is built twice, compared and booted; every tag that
-# begins with v is released, signed, checked and put on the repository's pages.
+# begins with v is released, signed, checked and put on GitHub Releases.
 #
 # The repository needs
 #   file     imgbuild/action.yml, a copy of imgbuild's action
@@ -11,10 +11,10 @@
 #                               come from Debian's snapshot archive, which blocks some clouds
 #   secret   SIGN_KEY           the content of the minisign secret key
 #   secret   SIGN_PASSPHRASE    its passphrase
-#   file     minisign.pub       the public key
-#   setting  Pages              "GitHub Actions" as the source
-#   setting  Environments       in github-pages, a rule that lets the tags v* deploy: at first it takes the
-#                               default branch only, and refuses every tag
+#
+# Nodes can download only from a public repository. If this one is private, create a second one with a README, and add
+#   variable RELEASES           that repository, as OWNER/NAME
+#   secret   RELEASES_TOKEN     a token that may write its contents
 #
 # This needs neither the cluster's secret nor a key for it: a release holds none, and the cluster that
 # is booted here has a temporary one. Locks pin every input, so the store can be cached under the
@@ -30,13 +30,14 @@ on:
 permissions:
   contents: read
 
+env:
+  RECIPE: ${{ vars.RECIPE }}
+  IMGBUILD_MIRROR: ${{ vars.DEBIAN_MIRROR }}
+  IMGBUILD_STORE: ${{ github.workspace }}/.store
+
 jobs:
   images:
     runs-on: ubuntu-24.04
-    env:
-      RECIPE: ${{ vars.RECIPE }}
-      IMGBUILD_MIRROR: ${{ vars.DEBIAN_MIRROR }}
-      IMGBUILD_STORE: ${{ github.workspace }}/.store
     steps:
       - uses: actions/checkout@v5
 
@@ -56,34 +57,28 @@ jobs:
           sudo apt-get update
           sudo apt-get install --no-install-recommends -y qemu-system-x86 ovmf qemu-system-arm qemu-efi-aarch64
 
+      # Nodes cannot be built without their private files, such as the key of your own CA. A release can.
       - name: Check the recipe
-        run: imgbuild check "$RECIPE" --no-secret
+        run: |
+          imgbuild check "$RECIPE" --no-secret --json > check.json
+          grep -qF '"absent":[]' check.json || echo "PUBLIC_ONLY=yes" >> "$GITHUB_ENV"
 
       - name: Build, and build again without the store
-        run: imgbuild build "$RECIPE" --secret "$RUNNER_TEMP/test.secret" --new-secret --check --json > build.json
+        run: |
+          if [ -n "$PUBLIC_ONLY" ]; then
+            imgbuild release "$RECIPE" --out "$RUNNER_TEMP/release"
+            imgbuild verify "$RUNNER_TEMP/release" --rebuild --store "$RUNNER_TEMP/store"
+          else
+            imgbuild build "$RECIPE" --secret "$RUNNER_TEMP/test.secret" --new-secret --check --json > build.json
+          fi
 
       - name: Boot until every member is healthy
-        run: imgbuild run "$RECIPE" --secret "$RUNNER_TEMP/test.secret" --new-secret --until healthy --timeout 1800
-
-      - name: Release and sign
-        if: startsWith(github.ref, 'refs/tags/v')
-        env:
-          SIGN_KEY: ${{ secrets.SIGN_KEY }}
-          IMGBUILD_SIGN_PASSPHRASE: ${{ secrets.SIGN_PASSPHRASE }}
         run: |
-          (umask 077; printf '%s\n' "$SIGN_KEY" > "$RUNNER_TEMP/minisign.key")
-          imgbuild release "$RECIPE" --sign-key "$RUNNER_TEMP/minisign.key"
-          rm "$RUNNER_TEMP/minisign.key"
-
-      - name: Check the release with nothing but the public key
-        if: startsWith(github.ref, 'refs/tags/v')
-        run: imgbuild verify "releases/$RECIPE" --key minisign.pub
-
-      - name: Hand the release over
-        if: startsWith(github.ref, 'refs/tags/v')
-        uses: actions/upload-pages-artifact@v5
-        with:
-          path: releases
+          if [ -n "$PUBLIC_ONLY" ]; then
+            echo "::notice::the cluster was not booted, because this checkout lacks its private files"
+          else
+            imgbuild run "$RECIPE" --secret "$RUNNER_TEMP/test.secret" --new-secret --until healthy --timeout 1800
+          fi
 
       - name: Keep the store small
         run: imgbuild store gc --older-than 7
@@ -93,9 +88,22 @@ jobs:
     needs: images
     runs-on: ubuntu-24.04
     permissions:
-      pages: write
-      id-token: write
-    environment:
-      name: github-pages
+      contents: write
     steps:
-      - uses: actions/deploy-pages@v5
+      - uses: actions/checkout@v5
+
+      - uses: actions/cache/restore@v5
+        with:
+          path: .store
+          key: imgbuild-${{ hashFiles('recipes/*.lock') }}
+
+      - uses: ./imgbuild
+        with:
+          archive: ${{ vars.IMGBUILD_ARCHIVE }}
+          archive-sha256: ${{ vars.IMGBUILD_SHA256 }}
+          recipe: ${{ vars.RECIPE }}
+          publish: ${{ github.ref_name }}
+          sign-key: ${{ secrets.SIGN_KEY }}
+          sign-passphrase: ${{ secrets.SIGN_PASSPHRASE }}
+          repository: ${{ vars.RELEASES || github.repository }}
+          token: ${{ secrets.RELEASES_TOKEN || github.token }}

@@ -27,6 +27,13 @@ struct EnvelopeSignature {
     sig: String,
 }
 
+impl EnvelopeSignature {
+    fn is_valid(&self, bytes: &[u8], key: &PublicKey) -> bool {
+        let signature = STANDARD.decode(&self.sig);
+        signature.is_ok_and(|signature| key.verify_bare(bytes, &signature))
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum EnvelopeError {
     #[error("not a DSSE envelope: {0}")]
@@ -53,6 +60,22 @@ impl Envelope {
         }
     }
 
+    /// Like [`Self::seal`], with the signature in somebody else's envelope. The result is unsigned unless
+    /// `key` has signed this very statement there.
+    pub fn seal_like(statement: &[u8], other: &[u8], key: &PublicKey) -> Self {
+        let other = serde_json::from_slice::<Self>(other).map(|other| other.signatures);
+        let bytes = signed_bytes(IN_TOTO, statement);
+        let mut signatures = other.unwrap_or_default().into_iter();
+        let signature = signatures.find(|signature| signature.is_valid(&bytes, key));
+        Self {
+            signatures: Vec::from_iter(signature.map(|signature| EnvelopeSignature {
+                keyid: key.id().to_string(),
+                ..signature
+            })),
+            ..Self::seal(statement, None)
+        }
+    }
+
     /// Serialises the envelope as one newline-terminated line of JSON, as in an in-toto bundle.
     ///
     /// # Errors
@@ -75,11 +98,7 @@ impl Envelope {
             return Ok(payload);
         };
         let bytes = signed_bytes(&envelope.payload_type, &payload);
-        let signed = envelope.signatures.iter().any(|one| {
-            let signature = STANDARD.decode(&one.sig);
-            signature.is_ok_and(|signature| key.verify_bare(&bytes, &signature))
-        });
-        if signed {
+        if (envelope.signatures.iter()).any(|signature| signature.is_valid(&bytes, key)) {
             Ok(payload)
         } else {
             Err(EnvelopeError::Unsigned(key.id()))
@@ -128,6 +147,16 @@ mod tests {
             Err(EnvelopeError::Unsigned(_))
         ));
         assert_eq!(Envelope::open(changed.as_bytes(), None).unwrap(), b"[]");
+    }
+
+    #[test]
+    fn takes_over_a_signature_only_for_the_same_statement() {
+        let key = key();
+        let first = Envelope::seal(b"{}", Some(&key));
+        let line = first.to_line().unwrap();
+        let again = |statement| Envelope::seal_like(statement, line.as_bytes(), &key.public());
+        assert_eq!(again(b"{}"), first);
+        assert_eq!(again(b"[]"), Envelope::seal(b"[]", None));
     }
 
     #[test]

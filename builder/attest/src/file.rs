@@ -25,6 +25,35 @@ impl ReleasePath {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    /// Whether this is the file that a nested release has at `path`, in either layout.
+    pub fn is(&self, path: &str) -> bool {
+        (Layout::ALL.iter()).any(|layout| layout.arrange(path) == self.0)
+    }
+}
+
+/// The arrangement of a release's files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layout {
+    Nested,
+    /// One directory, with names that GitHub Releases keeps.
+    Flat,
+}
+
+impl Layout {
+    const ALL: [Self; 2] = [Self::Nested, Self::Flat];
+
+    /// Returns the place of the file that a nested release has at `path`.
+    pub fn locate(self, path: &str) -> Result<ReleasePath, ReleasePathError> {
+        self.arrange(path).parse()
+    }
+
+    fn arrange(self, path: &str) -> String {
+        match self {
+            Self::Nested => path.to_owned(),
+            Self::Flat => path.replace('/', "-").replace('+', "_"),
+        }
+    }
 }
 
 fn is_part(text: &str) -> bool {
@@ -78,6 +107,16 @@ pub struct FileRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_a_file_in_both_layouts() {
+        let flat = Layout::Flat.locate("layers/12-c++.squashfs").unwrap();
+        assert_eq!(flat.as_str(), "layers-12-c__.squashfs");
+        for path in [flat, "layers/12-c++.squashfs".parse().unwrap()] {
+            assert!(path.is("layers/12-c++.squashfs"));
+            assert!(!path.is("12-c++.squashfs"));
+        }
+    }
 
     #[test]
     fn validates_release_paths() {

@@ -24,7 +24,7 @@ pub mod sign;
 mod sums;
 
 pub use dsse::Envelope;
-pub use file::{FileRecord, ReleasePath, ReleasePathError};
+pub use file::{FileRecord, Layout, ReleasePath, ReleasePathError};
 pub use manifest::Manifest;
 pub use material::{Material, MaterialKind};
 pub use sign::{PublicKey, SigningKey};

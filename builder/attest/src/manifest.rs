@@ -1,6 +1,6 @@
 //! The release manifest, `manifest.json`, which describes the content of the images.
 
-use crate::file::{FileRecord, ReleasePath};
+use crate::file::{FileRecord, Layout};
 use imgbuild_base::{Arch, Digest, Epoch};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -188,12 +188,17 @@ impl Manifest {
             .chain(images.flat_map(|image| [&image.file, &image.block_map]))
     }
 
-    /// Returns a layer's path in the release, given its file name on the boot partition.
-    pub fn layer(&self, name: &str) -> Option<&ReleasePath> {
-        self.layers
-            .iter()
-            .map(|layer| &layer.path)
-            .find(|path| path.as_str().rsplit('/').next() == Some(name))
+    /// Returns the file that a nested release has at `path`.
+    pub fn find(&self, path: &str) -> Option<&FileRecord> {
+        self.files().find(|file| file.path.is(path))
+    }
+
+    pub fn layout(&self) -> Layout {
+        if self.recipe.path.as_str().contains('/') {
+            Layout::Nested
+        } else {
+            Layout::Flat
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
-use imgbuild_base::Epoch;
+use imgbuild_base::{Epoch, NodeName};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Node, UpdateSettings};
 use minijinja::context;
@@ -47,12 +47,14 @@ pub const LOCK_TIME: &str = "usr/local/lib/imgbuild/lock-time";
 /// once.
 const SPREAD: u16 = 8;
 
-/// Adds the update script, settings and units to a node's layer.
+/// Adds the update script, settings and units to a node's layer. It installs the files of the release's node
+/// `followed`, or of its namesake.
 pub(crate) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,
     node: &Node,
     updates: &UpdateSettings,
+    followed: Option<&NodeName>,
     lock_time: Epoch,
 ) -> Result<(), ComposeNodeError> {
     layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
@@ -61,8 +63,14 @@ pub(crate) fn add(
     }
     let mut settings = format!(
         "node {}\ncluster {}\nurl {}\nkey {}\n",
-        node.name, recipe.cluster.name, updates.url, updates.key
+        node.name,
+        updates.release.as_ref().unwrap_or(&recipe.cluster.name),
+        updates.url,
+        updates.key
     );
+    settings.extend(followed.map(|name| format!("follows {name}\n")));
+    let cosigners = updates.cosigners.iter();
+    settings.extend(cosigners.map(|key| format!("cosigner {}:{key}\n", key.id())));
     // A member counts even without checks, because it reboots if it is on trial and fails.
     let peers = recipe.nodes.iter().filter(|peer| {
         let is_member = recipe.members().any(|member| member.name == peer.name);

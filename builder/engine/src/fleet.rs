@@ -111,6 +111,11 @@ impl Fleet {
         }
     }
 
+    /// Removes the clusters that have no release of their own.
+    pub fn remove_followers(&mut self) {
+        (self.projects).retain(|project| project.recipe.followed_release().is_none());
+    }
+
     pub fn projects(&self) -> &[Project] {
         &self.projects
     }

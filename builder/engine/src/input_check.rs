@@ -2,6 +2,7 @@
 
 use crate::images::node_layer::underline_compose_error;
 use crate::lock::Lock;
+use crate::locking::following::check_same_layers;
 use crate::prepare::{plan_checked, warn_about_access};
 use crate::project::last_keys::check_output;
 use crate::project::private::check_private_files;
@@ -152,6 +153,9 @@ impl InputCheck<'_> {
             self.options,
             self.events.clone(),
         )?;
+        if request.lock.release.is_some() {
+            check_same_layers(&request.plan()?, &request.lock)?;
+        }
         plan_checked(&request)?;
         // A checkout without the secret lacks the key of an own CA, too.
         if let Some(secret) = secret {

@@ -66,7 +66,7 @@ pub use find::{
 pub use keys::RECIPE;
 pub use load::{
     LoadedRecipe, UNRENDERED_SECRET_HELP, can_persist, find_expressions, find_secret_tag, load,
-    managed_path,
+    load_with_lock, managed_path,
 };
 pub use lock::defaults::{DefaultValue, EDITION_KEY, LockedDefaults, PinnedDefaults};
 pub use lock::inputs::{InputDifference, LockInputs};

@@ -10,6 +10,7 @@ mod firmware;
 mod how_to;
 mod many_layers;
 mod network;
+mod office_link;
 mod overlays;
 mod packages;
 mod screens;

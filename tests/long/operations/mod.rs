@@ -25,6 +25,7 @@ mod recovery;
 mod restore_space;
 mod robbery;
 mod single_node;
+mod sites;
 mod space;
 mod status;
 mod takeover;

@@ -76,6 +76,7 @@ mod secured_disks;
 mod security;
 mod sequences;
 mod service_secrets;
+mod sites;
 mod sshd;
 mod sudo;
 mod sweep;

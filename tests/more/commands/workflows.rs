@@ -4,6 +4,7 @@
 use crate::support::fixtures::inputs::{
     assert_says, cloned_store, scratch_beside_store, small_copy, sums,
 };
+use crate::support::servers::github::GitHub;
 use crate::support::{imgbuild, must, must_fail, repository};
 use std::io::Write as _;
 use std::path::Path;
@@ -46,8 +47,9 @@ impl Checkout {
     fn shell(&self, script: &str) -> Command {
         let dir = self.0.path();
         let path = format!(
-            "{}:{}",
+            "{}:{}:{}",
             find_programs().display(),
+            GitHub::new(&dir.join("github")).bin().display(),
             std::env::var("PATH").unwrap()
         );
         let mut shell = Command::new("/bin/bash");
@@ -60,6 +62,7 @@ impl Checkout {
             .env("RECIPE", RECIPE);
         shell
             .env("RUNNER_TEMP", dir.join("temp"))
+            .env("GITHUB_ENV", dir.join("temp/env"))
             .env("IMGBUILD_STORE", dir.join(".store"));
         shell
     }
@@ -93,6 +96,8 @@ fn examples_work_with_a_pinned_and_encrypted_secret() {
     run_release_example(&checkout);
     run_release_workflow(&checkout);
     run_action(&checkout);
+    run_workflow_without_private_files(&checkout);
+    sign_a_fleet(&checkout);
 }
 
 /// `minisign -G` and `imgbuild release` both ask for the key's passphrase.
@@ -124,18 +129,25 @@ fn run_release_example(checkout: &Checkout) {
     );
 }
 
+/// Returns the steps of the job that runs for every change, with the variables that earlier ones have set.
+fn list_workflow_steps(checkout: &Checkout) -> Vec<(String, Command)> {
+    let mut steps = list_steps("docs/examples/release.yml");
+    steps.retain(|(_, script)| !script.contains("apt-get"));
+    assert_eq!(steps.len(), 4, "{steps:?}");
+    fs_err::write(checkout.0.path().join("temp/env"), "").unwrap();
+    let prepare = |(name, script)| {
+        (
+            name,
+            checkout.shell(&format!(". \"$GITHUB_ENV\"\n{script}")),
+        )
+    };
+    steps.into_iter().map(prepare).collect()
+}
+
 fn run_release_workflow(checkout: &Checkout) {
-    let steps = list_steps("docs/examples/release.yml");
-    assert!(steps.len() >= 7, "{steps:?}");
-    for (name, script) in steps
-        .iter()
-        .filter(|(_, script)| !script.contains("apt-get"))
-    {
+    for (name, mut step) in list_workflow_steps(checkout) {
         eprintln!("{name}");
-        let mut step = checkout.shell(script);
-        step.env("SIGN_KEY", checkout.read_file(".minisign/minisign.key"));
-        step.env("IMGBUILD_SIGN_PASSPHRASE", "word");
-        if script.contains("imgbuild run") {
+        if name.starts_with("Boot") {
             // It gets as far as starting QEMU.
             assert_says(&must_fail(step.env("PATH", find_programs()), 9), &["qemu"]);
         } else {
@@ -143,10 +155,45 @@ fn run_release_workflow(checkout: &Checkout) {
             assert!(!warnings.contains("secret pin"), "{warnings}");
         }
     }
-    assert_says(
-        &checkout.read_file(&format!("releases/{RECIPE}/SHA256SUMS")),
-        &[".img.zst"],
+    assert_eq!(checkout.read_file("temp/env"), "");
+}
+
+/// The checkout names the key of a CA and a secret that it does not have.
+fn run_workflow_without_private_files(checkout: &Checkout) {
+    must(&mut checkout.shell(
+        r#"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout /dev/null -out recipes/ca.crt
+        sed -i "s/^\[pki\]/&\nca_cert = 'ca.crt'\nca_key = 'ca.key'/" recipes/$RECIPE.toml
+        printf '%s\n' '[[secret]]' "name = 'token'" "source = 'token.txt'" >>recipes/$RECIPE.toml"#,
+    ));
+    for (_, mut step) in list_workflow_steps(checkout) {
+        must(&mut step);
+    }
+    assert_eq!(checkout.read_file("temp/env"), "PUBLIC_ONLY=yes\n");
+
+    let steps = list_steps("action.yml");
+    let (_, script) = steps
+        .iter()
+        .find(|(name, _)| name.starts_with("Publish"))
+        .unwrap();
+    let mut step = checkout.shell(script);
+    step.env("SIGN_KEY", checkout.read_file(".minisign/minisign.key"));
+    must(
+        step.env("IMGBUILD_SIGN_PASSPHRASE", "word")
+            .env("TAG", "v1"),
     );
+    must(&mut checkout.shell("imgbuild verify github/v1 --key minisign.pub"));
+}
+
+fn sign_a_fleet(checkout: &Checkout) {
+    let mut fleet = checkout.shell(
+        r#"sed -i "s/^\[image\]/&\nformats = ['vhd', 'gcp', 'qcow2']/" recipes/$RECIPE.toml
+        imgbuild fleet build recipes --public --sign-key .minisign/minisign.key --out fleet
+        imgbuild verify fleet/$RECIPE --key minisign.pub"#,
+    );
+    must(fleet.env("IMGBUILD_SIGN_PASSPHRASE", "word"));
+    let sums = checkout.read_file(&format!("fleet/{RECIPE}/SHA256SUMS"));
+    let has = |suffix| sums.lines().any(|line| line.ends_with(suffix));
+    assert_eq!([".qcow2", ".vhd", ".tar.gz"].map(has), [true, false, false]);
 }
 
 fn run_action(checkout: &Checkout) {

@@ -108,7 +108,15 @@ impl Server {
     /// Starts a server that responds using `router`, which gets each raw path without its leading
     /// slash.
     pub fn routed(router: impl Fn(&str) -> Route + Send + Sync + 'static) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        Self::routed_at("127.0.0.1:0", router)
+    }
+
+    /// Like [`Self::routed`], at an address of the calling thread's network namespace.
+    pub fn routed_at(
+        address: &str,
+        router: impl Fn(&str) -> Route + Send + Sync + 'static,
+    ) -> Self {
+        let listener = TcpListener::bind(address).unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
         let manners: Arc<Mutex<Manners>> = Arc::default();
         let (router, told) = (Arc::new(router), Arc::clone(&manners));

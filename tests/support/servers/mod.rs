@@ -3,6 +3,7 @@
 pub mod apt_repository;
 pub mod cache_storage;
 pub mod debian_archive;
+pub mod github;
 pub mod go_downloads;
 pub mod go_proxy;
 pub mod http;

@@ -21,7 +21,7 @@ use crate::{
     RecipeFiles, SystemIds, access, accounts, clock, files, identity, kernel, logins, network,
     permissions, reload, state, summary, trust, units, updates,
 };
-use imgbuild_base::{Digest, Epoch, HostName, Kind, Tree, TreePath};
+use imgbuild_base::{Digest, Epoch, HostName, Kind, NodeName, Tree, TreePath};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Node, PkiAuthority};
@@ -47,6 +47,8 @@ pub struct Composer<'a> {
     secrets: SecretValues,
     issuance: Issuance,
     lock_time: Epoch,
+    /// For each node, the one that it follows in a different cluster's release.
+    followed: BTreeMap<NodeName, NodeName>,
     packages_locked: Option<Epoch>,
     sources: &'a RecipeFiles,
     passphrases: Passphrases,
@@ -157,6 +159,7 @@ impl<'a> Composer<'a> {
             authority: take(keys.authority)?,
             issuance,
             lock_time: issuance.from,
+            followed: BTreeMap::new(),
             packages_locked: None,
             sources,
             passphrases: Passphrases::new(),
@@ -167,6 +170,11 @@ impl<'a> Composer<'a> {
     /// Sets the lock's timestamp, which predates any renewed certificates.
     pub fn with_lock_time(self, lock_time: Epoch) -> Self {
         Self { lock_time, ..self }
+    }
+
+    /// Sets, for each node, the one that it follows in a different cluster's release.
+    pub fn with_followed_nodes(self, followed: BTreeMap<NodeName, NodeName>) -> Self {
+        Self { followed, ..self }
     }
 
     /// Sets the time for [`PACKAGES_LOCKED`].
@@ -271,7 +279,15 @@ impl<'a> Composer<'a> {
         reload::add(&mut layer, self.recipe, node)?;
         self.add_agent_settings(&mut layer, node)?;
         if let Some(wished) = &self.recipe.updates {
-            updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
+            let followed = self.followed.get(&node.name);
+            updates::add(
+                &mut layer,
+                self.recipe,
+                node,
+                wished,
+                followed,
+                self.lock_time,
+            )?;
         }
         let credentials = CredentialRecorder::new(self.recipe, self.secret, &self.secrets);
         let reveal = |secret: &SecretRef| {

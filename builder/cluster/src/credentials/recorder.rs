@@ -199,7 +199,8 @@ impl<'a> CredentialRecorder<'a> {
             );
         }
         if let Some(updates) = &self.recipe.updates {
-            let key = updates.key.to_string();
+            // Fewer signers are a weaker lock, so the keys count as one credential.
+            let key: String = updates.keys().map(ToString::to_string).collect();
             self.add("the key for updates".to_owned(), key.as_bytes(), None);
         }
         if self.recipe.image.secure_boot.is_own() {

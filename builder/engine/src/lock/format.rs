@@ -2,6 +2,7 @@
 
 use super::content::ContentLock;
 use super::error::LockError;
+use super::followed::FollowedRelease;
 use super::future::is_in_future;
 use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
@@ -59,6 +60,9 @@ pub struct Lock {
     pub defaults: PinnedDefaults,
     #[serde(default, skip_serializing_if = "LockedIds::is_empty")]
     pub ids: LockedIds,
+    /// Set if all pins come from a different cluster's release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<FollowedRelease>,
     /// The packages of the machine in `[image]`.
     debian: Debian,
     #[serde(
@@ -230,6 +234,7 @@ impl Lock {
             inputs: LockInputs::of(recipe),
             defaults: PinnedDefaults::new(),
             ids: LockedIds::default(),
+            release: None,
             debian,
             other_machines: BTreeMap::new(),
             etcd: etcds.next(),
@@ -385,6 +390,17 @@ impl Lock {
             certificates_before: oldest.or(self.certificates_before),
             ..self
         }
+    }
+
+    /// Whether the two differ at most in their certificates' times and the followed release.
+    pub(crate) fn has_same_pins(&self, other: &Self) -> bool {
+        *self
+            == Self {
+                certificates: self.certificates,
+                certificates_before: self.certificates_before,
+                release: self.release.clone(),
+                ..other.clone()
+            }
     }
 
     /// Whether `key` is still derived from a former secret.

@@ -8,6 +8,7 @@
 mod content;
 pub mod diff;
 mod error;
+mod followed;
 mod format;
 mod future;
 mod ids;
@@ -19,6 +20,7 @@ pub(crate) mod snapshots;
 
 pub use content::{ContentLock, LockedBlob, LockedDownload, LockedImage, LockedProgram};
 pub use error::LockError;
+pub use followed::{FollowedNode, FollowedRelease};
 pub use format::{Debian, EtcdLock, Lock};
 pub use future::{first_valid_time, is_in_future};
 pub use ids::{LockedIds, PinnedIds};

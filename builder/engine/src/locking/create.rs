@@ -1,5 +1,6 @@
 //! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
+use super::following::refuse_own_pins;
 use super::pin_content::ContentPinner;
 use super::pin_etcd::{EtcdPinner, PinnedEtcds, ReleaseChoice};
 use super::pin_ids::IdPinner;
@@ -119,8 +120,13 @@ impl NewLock {
         options: &LockOptions,
         events: &Events,
     ) -> Result<Self, AnyError> {
-        let file = project.lock_writer()?.clone();
+        project.lock_writer()?;
         let old = project.lock()?;
+        let is_frozen = options.update == UpdatePolicy::Freeze;
+        let is_matching = |old: &Lock| old.check(&project.recipe).is_ok();
+        if !is_frozen || options.updates_etcd || !old.as_ref().is_some_and(is_matching) {
+            refuse_own_pins(&project.recipe)?;
+        }
         let resources = ResourceOptions {
             // The trial installation does not produce reusable results.
             cache: None,
@@ -140,7 +146,6 @@ impl NewLock {
             now: epoch::now(events)?,
             events,
         };
-        let is_frozen = options.update == UpdatePolicy::Freeze;
         let new = match &old {
             Some(old) if is_frozen && locker.has_packages(old) => locker.keep_packages(old),
             Some(old) if is_frozen => {
@@ -150,7 +155,19 @@ impl NewLock {
             old => locker.resolve(old.as_ref()),
         };
         downloads.finish(&new);
-        let mut new = new?;
+        let mut new = Self::finish(project, new?, options.diff_only)?;
+        if old.is_some() {
+            note_answers_of_node_scripts(project, events);
+        }
+        if let Some(promotion) = &options.promotion {
+            new.report.untested = promotion.list_untested(&new.lock);
+        }
+        Ok(new)
+    }
+
+    /// Checks the pins `new`, and compares them with the project's lock file.
+    pub fn finish(project: &Project, mut new: Lock, diff_only: bool) -> Result<Self, AnyError> {
+        let file = project.lock_writer()?.clone();
         if project.recipe.list_edition_changes().is_empty() {
             new.defaults.remove(EDITION_KEY);
         }
@@ -159,13 +176,11 @@ impl NewLock {
             keys: new.keys(),
         };
         authority::check(project, &AuthorityFiles::default(), issuance)?;
-        if old.is_some() {
-            note_answers_of_node_scripts(project, events);
-        }
+        let old = project.lock()?;
         let is_written = project
             .lock_file()?
             .is_some_and(|(text, _)| new.is_written_as(&text));
-        let outcome = match (is_written, options.diff_only) {
+        let outcome = match (is_written, diff_only) {
             (true, _) => LockOutcome::UpToDate,
             (false, true) => LockOutcome::LeftAsItIs,
             (false, false) => LockOutcome::Written,
@@ -177,11 +192,7 @@ impl NewLock {
                 outcome,
                 packages: new.packages().count(),
                 changes: diff(old.as_ref(), &new),
-                untested: options
-                    .promotion
-                    .iter()
-                    .flat_map(|promotion| promotion.list_untested(&new))
-                    .collect(),
+                untested: Vec::new(),
                 is_first: old.is_none(),
             },
             lock: new,

@@ -34,6 +34,11 @@ impl MissingPins {
             return Ok(None);
         }
         let recipe = &project.recipe;
+        // Only `lock` chooses the release that a site follows.
+        if recipe.followed_release().is_some() {
+            let lock = project.lock()?.filter(|lock| lock.check(recipe).is_ok());
+            return Ok(lock.and_then(|lock| Self::find_user_ids(recipe, &lock)));
+        }
         let Some(lock) = project.lock()? else {
             // A lost lock must be restored: a new one would not have the cluster's keys and IDs.
             return Ok((!has_secret(project, build)).then_some(Self::WholeLock));
@@ -52,9 +57,13 @@ impl MissingPins {
                 return Ok(Some(Self::PackagesForUsers));
             }
         }
+        Ok(Self::find_user_ids(recipe, &lock))
+    }
+
+    fn find_user_ids(recipe: &Recipe, lock: &Lock) -> Option<Self> {
         let mut ids = lock.ids.clone();
         ids.pin_users(recipe);
-        Ok((ids != lock.ids).then_some(Self::UserIds))
+        (ids != lock.ids).then_some(Self::UserIds)
     }
 
     /// Whether a build fails without these pins.

@@ -5,6 +5,7 @@
 
 pub mod create;
 mod error;
+pub mod following;
 mod held_kernel;
 pub(crate) mod host_client;
 mod indexes;

@@ -165,6 +165,10 @@ impl BuildPlan {
         Ok((graph, systems))
     }
 
+    pub fn find_platform(&self, node: &NodeName) -> Option<&PlatformSteps> {
+        self.platforms.get(*self.platform_of.get(node)?)
+    }
+
     /// Returns the steps whose results make up the disks and archives.
     pub fn goals(&self) -> BTreeSet<StepKey> {
         let boot_files = self.platforms.iter().map(|platform| platform.boot.key());

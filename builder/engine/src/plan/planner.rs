@@ -54,6 +54,18 @@ pub struct PlatformSteps {
     pub space_for_images: ByteSize,
 }
 
+impl PlatformSteps {
+    /// Identifies the layers and the boot files, without building them.
+    pub fn fingerprint(&self) -> Digest {
+        let keys = self
+            .layers
+            .iter()
+            .map(PlannedLayer::key)
+            .chain([self.boot.key()]);
+        Digest::of(String::from_iter(keys.map(|key| format!("{key}\n"))).as_bytes())
+    }
+}
+
 /// The package with the Raspberry Pi firmware and device tree overlays.
 const FIRMWARE: &str = "raspi-firmware";
 /// Estimated cost of processing the whole base system, in bytes. Only the order of magnitude

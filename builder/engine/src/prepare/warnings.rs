@@ -1,6 +1,7 @@
 //! The errors and warnings that come before a build.
 
 use crate::lock::selection::describe_missing_for_users;
+use crate::locking::following::check_same_layers;
 use crate::plan::BuildPlan;
 use crate::project::request::BuildRequest;
 use crate::project::role_bypasses::warn_about_role_bypasses;
@@ -18,6 +19,10 @@ pub(crate) fn plan_checked(request: &BuildRequest) -> Result<BuildPlan, AnyError
     check_overlay(request)?;
     let plan = request.plan()?;
     warn_about_role_bypasses(&request.project.recipe, &request.lock, &request.events);
+    // An error would stand in the way of a repair. `check` makes it one.
+    if let Err(error) = check_same_layers(&plan, &request.lock) {
+        request.events.warn_once(error.to_string());
+    }
     if !plan.platforms.is_empty() {
         for problem in request.script_problems() {
             request.events.warn_once(problem.to_string());

@@ -4,6 +4,7 @@
 
 use super::private::{self, PrivateSources};
 use super::revision::RecipeState;
+use crate::lock::FollowedRelease;
 use crate::output::gitignore::PrivateFile;
 use crate::project::inputs::InputKind;
 use crate::project::request::BuildRequest;
@@ -74,6 +75,7 @@ impl StandIns {
         Ok(
             Composer::new(&project.recipe, secret, times.issuance(lock), sources)?
                 .with_lock_time(times.now)
+                .with_followed_nodes(FollowedRelease::map_names(lock.release.as_ref()))
                 .with_packages_locked(lock.epoch)
                 .with_secret_files(secrets)
                 .with_passphrases(passphrases),

@@ -4,8 +4,8 @@ use crate::lock::Lock;
 use crate::output::permissions::warn_if_shared;
 use crate::project::Project;
 use crate::project::authority::read_pem;
-use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_pki::{BootKeys, ClusterSecret, PrivateText};
+use imgbuild_base::{AnyError, Digest, Events, Failure};
+use imgbuild_pki::{BootKeys, Certificate, ClusterSecret, PrivateText};
 use imgbuild_recipe::resolved::SecureBoot;
 use imgbuild_system::boot::signed;
 use std::path::Path;
@@ -43,6 +43,18 @@ pub fn from_secret(
         }
     };
     Ok(Some(Arc::new(keys)))
+}
+
+/// Returns the digest of the recipe's `boot_cert`, if it has one.
+pub fn read_given_signer(project: &Project) -> Result<Option<Digest>, AnyError> {
+    let SecureBoot::Own { files: Some(files) } = &project.recipe.image.secure_boot else {
+        return Ok(None);
+    };
+    let path = project.resolve_path(files.cert.as_str());
+    let text = read_pem(&path, |inside| (inside.certificate, "crt"))?;
+    let certificates =
+        Certificate::parse_all(&text).map_err(|error| Failure::Recipe.error(error))?;
+    Ok(certificates.first().map(|first| Digest::of(first.der())))
 }
 
 /// Exports a key file that can sign releases without the cluster secret.

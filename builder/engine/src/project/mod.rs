@@ -211,6 +211,12 @@ impl Project {
         )
     }
 
+    /// Reloads the recipe with the defaults that `lock` pins.
+    pub(crate) fn for_lock(&self, lock: &Lock) -> Result<Self, ProjectError> {
+        let loaded = self.source.load_with_lock(&lock.to_text()?);
+        Self::new(self.source.clone(), loaded, self.writer.clone())
+    }
+
     /// Fails if the owner has yet to check files that today's rules could build differently.
     pub fn check_edition(&self) -> Result<(), ProjectError> {
         let changes = self.recipe.list_edition_changes();

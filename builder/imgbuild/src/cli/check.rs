@@ -8,6 +8,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::counted;
 use imgbuild_engine::input_check::{SecretCheck, check_inputs};
 use imgbuild_engine::project::expiry::ExpiryPolicy;
+use imgbuild_engine::project::private::list_absent_inputs;
 use imgbuild_engine::resources::ResourceOptions;
 
 pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) -> Result<()> {
@@ -52,6 +53,7 @@ pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) 
         recipe: project.name().to_owned(),
         nodes,
         unopened: report.unopened,
+        absent: list_absent_inputs(&project),
     }));
     Ok(())
 }

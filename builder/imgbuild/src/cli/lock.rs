@@ -2,6 +2,7 @@
 
 use super::args::GlobalArgs;
 use super::request::load_project;
+use super::signing::list_required_keys;
 use super::stage;
 use crate::failure::Result;
 use crate::terminal::Terminal;
@@ -15,6 +16,7 @@ use imgbuild_engine::project::role_bypasses::warn_about_role_bypasses;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::project::secret::choice::FirstSecret;
 use imgbuild_operate::stage::OperationStage;
+use imgbuild_publish::follow::{self, FollowRequest};
 use std::io;
 
 /// Converts `--update`, `--all` and `--renew` to an update policy.
@@ -28,7 +30,7 @@ pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> Upda
 }
 
 /// Reads the lock of the recipe that `--from` names.
-pub(super) fn read_promotion(name: String, may_downgrade: bool) -> Result<Promotion> {
+fn read_promotion(name: String, may_downgrade: bool) -> Result<Promotion> {
     let tested = Project::find(&name).and_then(|project| project.matching_lock());
     let tested = tested.map_err(|error| {
         let error = AnyError::from(error).while_doing(format!("reading the lock of {name}"));
@@ -41,12 +43,19 @@ pub(super) fn read_promotion(name: String, may_downgrade: bool) -> Result<Promot
     })
 }
 
+/// The options `--from` and `--allow-downgrade`.
+pub(super) struct PinSource {
+    pub(super) from: Option<String>,
+    pub(super) may_downgrade: bool,
+}
+
 /// Locks a recipe. A first lock records the `secret`.
-pub(crate) fn lock(
+pub(super) fn lock(
     terminal: &Terminal,
     global: &GlobalArgs,
     name: &str,
-    options: &LockOptions,
+    mut options: LockOptions,
+    source: PinSource,
     secret: Option<&SecretOptions>,
 ) -> Result<()> {
     let (project, events) = (load_project(terminal, name)?, terminal.events());
@@ -55,8 +64,29 @@ pub(crate) fn lock(
     } else {
         project.for_new_lock()?
     };
-    note_defaults(&project, &new, &events);
-    let lock = NewLock::create(&new, &global.resource_options()?, options, &events)?;
+    let resources = &global.resource_options()?;
+    let followed = project.recipe.updates.as_ref();
+    let lock =
+        match followed.filter(|it| it.release.is_some() && options.update == UpdatePolicy::Keep) {
+            Some(updates) => follow::lock(&FollowRequest {
+                project: &project,
+                place: source.from.as_deref().unwrap_or(updates.url.as_str()),
+                keys: &list_required_keys(&project.recipe, &[])?,
+                may_downgrade: source.may_downgrade,
+                renew: options.renew,
+                diff_only: options.diff_only,
+                resources,
+                events: &events,
+            })?,
+            None => {
+                let promotion = source
+                    .from
+                    .map(|name| read_promotion(name, source.may_downgrade));
+                options.promotion = promotion.transpose()?;
+                note_defaults(&project, &new, &events);
+                NewLock::create(&new, resources, &options, &events)?
+            }
+        };
     if options.diff_only {
         warn_about_role_bypasses(&new.recipe, &lock.lock, &events);
         stage::print(terminal, OperationStage::Locked(&lock.report));

@@ -156,16 +156,18 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             let options = LockOptions {
                 updates_etcd: false,
                 update: lock::update_policy(update, all, renew && from.is_none()),
-                promotion: from
-                    .map(|name| lock::read_promotion(name, allow_downgrade))
-                    .transpose()?,
+                promotion: None,
                 renew,
                 skip: skip_suite,
                 keyring: global.keyring.clone(),
                 diff_only: dry_run,
             };
             let secret = (!no_secret).then(|| secret.opening.options(secret.secret.as_ref()));
-            lock::lock(terminal, &global, &name, &options, secret.as_ref())
+            let source = lock::PinSource {
+                from,
+                may_downgrade: allow_downgrade,
+            };
+            lock::lock(terminal, &global, &name, options, source, secret.as_ref())
         }
         CliCommand::Check(args) => check::check(terminal, &global, &args),
         CliCommand::Init(args) => init::init(terminal, &args),

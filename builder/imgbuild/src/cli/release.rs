@@ -2,15 +2,17 @@
 
 use super::args::{GlobalArgs, ReleaseArgs, VerifyArgs};
 use super::cache;
-use super::signing::{public_key, signing_key};
+use super::signing::{list_required_keys, public_key, read_signer};
 use crate::failure::Result;
 use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, render_table};
+use imgbuild_attest::{Layout, SigningKey};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_engine::project::request::{self, BuildOptions};
 use imgbuild_engine::project::{Project, boot_keys, hazards};
-use imgbuild_publish::release::{self, ReleaseOutput};
+use imgbuild_publish::countersign::{self, Countersigning};
+use imgbuild_publish::release::{self, ReleaseOutput, ReleaseRequest, Signer};
 use imgbuild_publish::verify::{self, VerifiedRelease};
 use imgbuild_recipe::resolved::ImageFormat;
 
@@ -18,11 +20,7 @@ use imgbuild_recipe::resolved::ImageFormat;
 pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseArgs) -> Result<()> {
     // Report an unusable key before building anything.
     let events = terminal.events();
-    let key = args
-        .sign_key
-        .as_deref()
-        .map(|file| signing_key(file, args.sign_passphrase.as_deref(), terminal))
-        .transpose()?;
+    let signer = read_signer(&args.signing, terminal)?;
     let project = Project::find(&args.name)?;
     for warning in project.recipe.warning_messages() {
         events.warn(warning);
@@ -63,10 +61,10 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         return Err(error.hint("omit --format"));
     }
     let formats = match &args.format[..] {
-        [] => recipe.image.formats.clone(),
+        [] => release::list_default_formats(recipe),
         given => given.to_vec(),
     };
-    let released = release::release(&release::ReleaseRequest {
+    let request = ReleaseRequest {
         formats,
         build,
         out,
@@ -74,10 +72,48 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         boot_keys,
         packing: args.compression.into(),
         names: args.name_template.clone(),
-        key,
-    })?;
+        layout: if args.flat {
+            Layout::Flat
+        } else {
+            Layout::Nested
+        },
+        signer: signer.clone(),
+    };
+    if let (Some(place), Some(Signer::Own(key))) = (&args.countersign, &signer) {
+        return countersign(terminal, args, request, place, key);
+    }
+    let released = release::release(&request)?;
     terminal.print_json(&Message::Release(release_message(&released)));
     terminal.print_summary(&format_release(&released, terminal.invocation()));
+    Ok(())
+}
+
+fn countersign(
+    terminal: &Terminal,
+    args: &ReleaseArgs,
+    request: ReleaseRequest,
+    place: &str,
+    key: &SigningKey,
+) -> Result<()> {
+    let keys = list_required_keys(&request.build.project.recipe, args.key.as_slice())?;
+    let signing = Countersigning {
+        place,
+        first_signer: keys.into_iter().next(),
+        key,
+        out: args.out.as_deref(),
+    };
+    let signature = countersign::countersign(request, &signing)?;
+    terminal.print_summary(&format!(
+        "reproduced all {}, and signed them with the key {}\npublish {} next to the release's SHA256SUMS",
+        counted(signature.files, "file"),
+        key.id(),
+        quoted(&signature.path)
+    ));
+    terminal.print_json(&Message::Cosignature(messages::release::Cosignature {
+        path: signature.path,
+        files: signature.files,
+        key: key.public().to_line(),
+    }));
     Ok(())
 }
 
@@ -132,10 +168,10 @@ fn format_release(released: &ReleaseOutput, invocation: &CliInvocation) -> Strin
 
 /// Runs `imgbuild verify`.
 pub(crate) fn verify(terminal: &Terminal, global: &GlobalArgs, args: &VerifyArgs) -> Result<()> {
-    let key = args.key.as_deref().map(public_key).transpose()?;
+    let keys = args.key.iter().map(|key| public_key(key));
     let verified = verify::verify(&verify::VerifyRequest {
         place: &args.place,
-        key,
+        keys: keys.collect::<Result<_>>()?,
         rebuild: args.rebuild,
         resources: &global.resource_options()?,
         events: terminal.events(),
@@ -150,16 +186,18 @@ fn verify_message(verified: &VerifiedRelease) -> messages::release::VerifiedRele
         name: verified.name.clone(),
         files: verified.files,
         images: verified.images,
-        signed_by: verified.signed_by.clone(),
+        signed_by: verified.signed_by.first().cloned(),
+        keys: verified.signed_by.clone(),
         rebuilt: verified.rebuilt,
         reused: verified.reused,
     }
 }
 
 fn format_verification(verified: &VerifiedRelease) -> String {
-    let signature = match &verified.signed_by {
-        Some(id) => format!("signed by the key {id}"),
-        None => "the signature was not checked: no key was given".to_owned(),
+    let signature = match &verified.signed_by[..] {
+        [] => "the signature was not checked: no key was given".to_owned(),
+        [id] => format!("signed by the key {id}"),
+        ids => format!("signed by the keys {}", ids.join(", ")),
     };
     let rebuilt = match verified.reused {
         _ if !verified.rebuilt => String::new(),

@@ -2,7 +2,7 @@
 
 use super::args::{BuildArgs, FromReleaseArgs, GlobalArgs};
 use super::cache;
-use super::signing::public_key;
+use super::signing::list_required_keys;
 use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_engine::fleet::Fleet;
@@ -51,10 +51,11 @@ pub(super) fn running_nodes_request(
 
 /// Imports the request's shared parts, if the arguments name a release.
 pub(super) fn import_release(request: &BuildRequest, args: &FromReleaseArgs) -> Result<()> {
-    match args.from.as_ref().zip(args.key.as_ref()) {
-        Some((place, key)) => imgbuild_publish::import::import(request, place, &public_key(key)?),
-        None => Ok(()),
-    }
+    let Some(place) = &args.from else {
+        return Ok(());
+    };
+    let keys = list_required_keys(&request.project.recipe, &args.key)?;
+    imgbuild_publish::import::import(request, place, &keys)
 }
 
 /// Returns a request for each cluster's shared parts. These exclude node-specific parts and need no

@@ -1,12 +1,16 @@
 //! Loads user-supplied minisign keys.
 
+use super::args::SigningArgs;
 use crate::failure::Result;
 use crate::terminal::{Terminal, prompt_for_passphrase};
 use imgbuild_attest::PublicKey;
 use imgbuild_attest::sign::{SigningKey, SigningKeyError};
 use imgbuild_base::{AnyError, Failure, input, with_causes};
 use imgbuild_engine::output::permissions::warn_if_shared;
+use imgbuild_publish::release::Signer;
+use imgbuild_recipe::Recipe;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// The environment variable that holds the signing key's passphrase.
@@ -15,6 +19,24 @@ const PASSPHRASE: &str = "IMGBUILD_SIGN_PASSPHRASE";
 /// minisign 2 creates post-quantum keys unless it gets `-E`, which earlier versions do not know.
 pub(super) const CREATE_KEY: &str =
     "`minisign -G` creates a key pair; with minisign 2, run `minisign -G -E`";
+
+/// Reads the key that signs a release, if the arguments name one.
+pub(super) fn read_signer(args: &SigningArgs, terminal: &Terminal) -> Result<Option<Signer>> {
+    let Some(file) = &args.sign_key else {
+        return Ok(None);
+    };
+    let key = signing_key(file, args.sign_passphrase.as_deref(), terminal)?;
+    Ok(Some(Signer::Own(Arc::new(key))))
+}
+
+/// Returns the keys that must have signed a release for `recipe`. The `given` ones replace a single key of the
+/// recipe, but not a rule that several builders must agree.
+pub(super) fn list_required_keys(recipe: &Recipe, given: &[String]) -> Result<Vec<PublicKey>> {
+    let updates = (recipe.updates.iter()).filter(|it| given.is_empty() || !it.cosigners.is_empty());
+    let own = updates.flat_map(|updates| updates.keys().map(ToString::to_string));
+    let keys = own.chain(given.iter().cloned());
+    keys.map(|key| public_key(&key)).collect()
+}
 
 /// Reads a secret key. Its passphrase comes from the file `passphrase`, the environment or a prompt.
 pub(super) fn signing_key(

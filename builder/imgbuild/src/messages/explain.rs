@@ -166,4 +166,6 @@ pub(crate) struct Check {
     pub(crate) nodes: usize,
     /// Encrypted secrets that were not checked, because no key was given.
     pub(crate) unopened: Vec<std::path::PathBuf>,
+    /// Private files that a build of the nodes needs, and this checkout lacks. A release needs none of them.
+    pub(crate) absent: Vec<std::path::PathBuf>,
 }

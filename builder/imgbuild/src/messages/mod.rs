@@ -133,6 +133,8 @@ pub(crate) enum Message {
     Inspect(card::Inspection),
     /// `imgbuild release`: a release was created.
     Release(release::Release),
+    /// `imgbuild release --countersign`: a release was reproduced and signed.
+    Cosignature(release::Cosignature),
     /// `imgbuild verify`: a release was verified.
     Verify(release::VerifiedReleaseReport),
     /// `imgbuild reproduce`: upstream's etcd compared with a rebuild. If a binary differs, an

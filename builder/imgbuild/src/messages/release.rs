@@ -17,6 +17,17 @@ pub(crate) struct Release {
     pub(crate) key: Option<String>,
 }
 
+/// A second builder's signature of a release.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Cosignature {
+    /// The file to publish next to the release's SHA256SUMS.
+    pub(crate) path: PathBuf,
+    /// Number of files that were reproduced.
+    pub(crate) files: usize,
+    /// The public key for verification, in minisign's format.
+    pub(crate) key: String,
+}
+
 /// A file in a release.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct File {
@@ -37,8 +48,10 @@ pub(crate) struct VerifiedReleaseReport {
     pub(crate) files: usize,
     /// Number of those files that are images.
     pub(crate) images: usize,
-    /// The ID of the signing key; null if no key was given.
+    /// The ID of the first given key; null if there is none.
     pub(crate) signed_by: Option<String>,
+    /// The IDs of all given keys. Each has signed the release.
+    pub(crate) keys: Vec<String>,
     /// Whether a rebuild produced the same files.
     pub(crate) rebuilt: bool,
     /// Number of results that the rebuild took from the store, and so did not check.

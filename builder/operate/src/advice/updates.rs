@@ -31,10 +31,20 @@ pub(crate) fn check_refusals(
             date(latest),
             Untrusted(reason)
         ),
-        remedy: expected.fill_recipe_name(
-            "see docs/updates.md. Nodes try again in their next window; `imgbuild updates NAME` \
-             shows the result",
-        ),
+        remedy: expected.fill_recipe_name(&format!(
+            "{}. Nodes try again in their next window; `imgbuild updates NAME` shows the result",
+            find_remedy(reason)
+        )),
     };
     refusals.into_iter().map(advise).collect()
+}
+
+fn find_remedy(reason: &str) -> &'static str {
+    if reason.contains("waits for the signature") {
+        "the holder of that key must run `imgbuild release --countersign`, and publish the signature"
+    } else if reason.starts_with("cannot download nodes/") && reason.contains("404") {
+        "a server without directories, such as GitHub Releases, needs `imgbuild release --flat`"
+    } else {
+        "see docs/updates.md"
+    }
 }

@@ -1,9 +1,8 @@
 //! The description of a release, for its notes and its web page.
 
 use super::names::SUMS;
-use imgbuild_attest::FileRecord;
 use imgbuild_attest::manifest::ImageRecord;
-use imgbuild_attest::sign::SigningKey;
+use imgbuild_attest::{FileRecord, PublicKey, ReleasePath};
 use imgbuild_base::{Arch, Epoch};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Board, Machine};
@@ -18,7 +17,9 @@ pub(super) struct ReleaseDraft<'a> {
     pub(super) epoch: Epoch,
     pub(super) images: &'a [ImageRecord],
     pub(super) layers: &'a [FileRecord],
-    pub(super) key: Option<&'a SigningKey>,
+    pub(super) recipe_file: &'a ReleasePath,
+    pub(super) lock_file: &'a ReleasePath,
+    pub(super) key: Option<&'a PublicKey>,
 }
 
 /// Shell commands that accomplish one task.
@@ -91,7 +92,7 @@ impl ReleaseDraft<'_> {
     /// Returns instructions for verifying the files, quickest method first.
     pub(super) fn verify_instructions(&self) -> [Instructions; 2] {
         let sums = format!("sha256sum -c --ignore-missing {SUMS}");
-        let key = self.key.map(|key| key.public().to_line());
+        let key = self.key.map(PublicKey::to_line);
         let signature = key
             .iter()
             .map(|line| format!("minisign -V -P {line} -m {SUMS}"));
@@ -140,7 +141,7 @@ impl ReleaseDraft<'_> {
             Board::RaspberryPi => "An SD card",
         };
         // Without a signature, the shared parts are built again from the recipe's own inputs.
-        let from = (self.key.map(|key| key.public().to_line()))
+        let from = (self.key.map(PublicKey::to_line))
             .map_or_else(String::new, |key| format!(" --from RELEASE --key {key}"));
         let flash = match find_image(true) {
             Some(image) => format!(

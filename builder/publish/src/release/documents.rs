@@ -3,14 +3,14 @@
 
 use super::about::ReleaseDraft;
 use super::error::ReleaseError;
-use super::names::{MANIFEST, NOTES, PAGE, PROVENANCE, SIGNATURE, SUMS, release_path};
-use super::request::ReleaseRequest;
+use super::names::{MANIFEST, NOTES, PAGE, PROVENANCE, SIGNATURE, SUMS, input_path};
+use super::request::{ReleaseRequest, Signer};
 use super::staging::StagingDir;
 use super::{go_programs, materials, notes, page};
 use imgbuild_attest::manifest::{self, Builder, ImageRecord};
 use imgbuild_attest::provenance::{ReleaseOrigin, Statement};
 use imgbuild_attest::sbom::{Bom, ImageContent};
-use imgbuild_attest::{Envelope, FileRecord, Manifest, Sums, json};
+use imgbuild_attest::{Envelope, FileRecord, Manifest, SigningKey, Sums, json};
 use imgbuild_base::{Arch, Tree};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::images::shared_layer;
@@ -42,22 +42,23 @@ impl DocumentWriter<'_> {
         let project = &self.request.build.project;
         let machine = project.recipe.image.machine;
         let epoch = self.assembly.plan().epoch;
+        let (recipe, lock) = self.write_inputs()?;
+        let key = self.request.signer.as_ref().map(Signer::public_key);
         let about = ReleaseDraft {
+            recipe_file: &recipe.path,
+            lock_file: &lock.path,
             name: project.name(),
             recipe: &project.recipe,
             epoch,
             images: &images,
             layers: &layers,
-            key: self.request.key.as_ref(),
+            key: key.as_ref(),
         };
         let mut bills = BTreeMap::new();
         for arch in project.recipe.archs() {
             bills.insert(arch, self.build_sbom(arch)?);
         }
-        let put = |name: &str, text: String| {
-            self.staging
-                .put_public(release_path(name)?, text.as_bytes())
-        };
+        let put = |name: &str, text: String| self.staging.put_public(name, text.as_bytes());
         let notes = put(NOTES, notes::render(&about))?;
         let labels = self
             .assembly
@@ -70,7 +71,6 @@ impl DocumentWriter<'_> {
         for (arch, bill) in &bills {
             sboms.insert(*arch, put(&format!("sbom-{arch}.cdx.json"), json(bill)?)?);
         }
-        let (recipe, lock) = self.write_inputs()?;
         let manifest = Manifest {
             version: manifest::VERSION,
             name: project.name().to_owned(),
@@ -91,9 +91,7 @@ impl DocumentWriter<'_> {
             images,
         };
         let text = json(&manifest)?;
-        let own = self
-            .staging
-            .put_public(release_path(MANIFEST)?, text.as_bytes())?;
+        let own = self.staging.put_public(MANIFEST, text.as_bytes())?;
         let mut files: Vec<FileRecord> = manifest.files().cloned().chain([own]).collect();
         let provenance = self.write_provenance(&manifest, &files)?;
         files.push(provenance);
@@ -106,8 +104,8 @@ impl DocumentWriter<'_> {
     fn write_inputs(&self) -> Result<(FileRecord, FileRecord), ReleaseError> {
         let name = self.request.build.project.name();
         let put = |kind: &str, text: &str| {
-            let path = release_path(&format!("recipe/{name}.{kind}"))?;
-            self.staging.put_public(path, text.as_bytes())
+            let path = input_path(name, kind);
+            self.staging.put_public(&path, text.as_bytes())
         };
         Ok((
             put("toml", &self.inputs.recipe)?,
@@ -163,10 +161,15 @@ impl DocumentWriter<'_> {
             outputs: &outputs,
         });
         let statement = serde_json::to_vec(&statement)?;
-        let envelope = Envelope::seal(&statement, self.request.key.as_ref());
+        let envelope = match &self.request.signer {
+            None => Envelope::seal(&statement, None),
+            Some(Signer::Own(key)) => Envelope::seal(&statement, Some(key)),
+            Some(Signer::Other { key, provenance }) => {
+                Envelope::seal_like(&statement, provenance, key)
+            }
+        };
         let line = envelope.to_line()?;
-        self.staging
-            .put_public(release_path(PROVENANCE)?, line.as_bytes())
+        self.staging.put_public(PROVENANCE, line.as_bytes())
     }
 
     fn write_checksums(
@@ -179,14 +182,17 @@ impl DocumentWriter<'_> {
             .map(|file| (file.path.clone(), file.sha256))
             .collect::<Sums>()
             .to_string();
-        self.staging
-            .put_public(release_path(SUMS)?, sums.as_bytes())?;
-        if let Some(key) = &self.request.key {
-            let comment = format!("imgbuild release {} {}", manifest.name, manifest.epoch);
-            let signature = key.sign(sums.as_bytes(), &comment);
-            self.staging
-                .put_public(release_path(SIGNATURE)?, signature.as_bytes())?;
+        self.staging.put_public(SUMS, sums.as_bytes())?;
+        if let Some(Signer::Own(key)) = &self.request.signer {
+            let signature = sign_checksums(key, sums.as_bytes(), manifest);
+            self.staging.put_public(SIGNATURE, signature.as_bytes())?;
         }
         Ok(())
     }
+}
+
+/// Returns the text of a signature file.
+pub(crate) fn sign_checksums(key: &SigningKey, sums: &[u8], manifest: &Manifest) -> String {
+    let comment = format!("imgbuild release {} {}", manifest.name, manifest.epoch);
+    key.sign(sums, &comment)
 }

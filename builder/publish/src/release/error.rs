@@ -2,7 +2,7 @@
 
 use imgbuild_attest::ReleasePathError;
 use imgbuild_attest::sbom::BomError;
-use imgbuild_base::{AnyError, Classified, ErrorClass, Failure};
+use imgbuild_base::{AnyError, Classified, ClusterName, ErrorClass, Failure};
 use imgbuild_engine::plan::PlanError;
 use imgbuild_engine::project::ProjectError;
 use imgbuild_engine::project::secret::SecretFileError;
@@ -52,6 +52,8 @@ pub enum ReleaseError {
         /// The public key in the recipe's `updates.key`.
         wanted: String,
     },
+    #[error("this recipe has no release of its own: it follows that of {0}")]
+    Follows(ClusterName),
     /// A layer that nodes need to fetch is missing from the release.
     #[error("the release has no {0}")]
     NoLayer(String),
@@ -95,6 +97,9 @@ impl Classified for ReleaseError {
                 "sign with the matching secret key, or first change `key` in [updates] and deploy it to \
                  the nodes",
             ),
+            Self::Follows(name) => {
+                Failure::Recipe.hint(format!("release the recipe of the cluster {name}"))
+            }
             _ => Failure::Other.into(),
         }
     }

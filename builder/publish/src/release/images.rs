@@ -44,7 +44,7 @@ pub(super) fn write(
         .zip(maps)
         .zip(digests)
         .map(|(((image, file), map), digest)| {
-            let path: ReleasePath = format!("{}.img.bmap", image.stem).parse()?;
+            let path = staging.locate(&format!("{}.img.bmap", image.stem))?;
             // The block map reveals information about blocks that contain keys, though not the keys
             // themselves.
             let mut out = staging.create_file(&path, image.access)?;
@@ -98,7 +98,7 @@ fn write_image_files(
     let mut paths: Vec<ReleasePath> = Vec::with_capacity(images.len());
     let mut files = Vec::with_capacity(images.len());
     for image in images {
-        let path = format!("{}{}", image.stem, packing.suffix()).parse()?;
+        let path = staging.locate(&format!("{}{}", image.stem, packing.suffix()))?;
         files.push(staging.create_file(&path, image.access)?);
         paths.push(path);
     }

@@ -20,10 +20,14 @@ mod staging;
 mod templates;
 mod updates;
 
+pub(crate) use documents::sign_checksums;
 pub use error::ReleaseError;
-pub(crate) use names::{MANIFEST, PROVENANCE, SIGNATURE, SUMS};
-pub use request::ReleaseRequest;
-pub(crate) use secure_boot::BOOT_SIGNATURES;
+pub(crate) use names::{
+    MANIFEST, PROVENANCE, SIGNATURE, SUMS, cosignature_name, input_path, is_sums_or_signature,
+};
+pub use request::{ReleaseRequest, Signer};
+pub(crate) use secure_boot::{BOOT_CERTIFICATE, BOOT_SIGNATURES};
+pub use templates::list_default_formats;
 
 use documents::DocumentWriter;
 use images::PlannedImage;
@@ -38,7 +42,6 @@ use imgbuild_engine::project::passphrase;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
-use names::release_path;
 use staging::{FilePermissions, StagingDir};
 use std::path::PathBuf;
 
@@ -69,7 +72,8 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
         None
     };
     let boot_keys = secure_boot::signing_keys(request)?;
-    let staging = StagingDir::open(&request.out, access, &build.events)?;
+    let staging =
+        StagingDir::open(&request.out, access, &build.events)?.with_layout(request.layout);
     if request.secrets {
         keep_out_of_git(PrivateFile::Directory(&request.out), &build.events);
     }
@@ -89,12 +93,12 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
         secret: secret.as_ref().map(ClusterSecret::fingerprint),
     };
     let (manifest, files) = documents.write(images, layers, updates, secure_boot, results)?;
-    let key = request.key.as_ref();
+    let key = request.signer.as_ref().map(Signer::public_key);
     Ok(ReleaseOutput {
         path: staging.publish()?,
         manifest,
         files,
-        key: key.map(|key| (key.id().to_string(), key.public().to_line())),
+        key: key.map(|key| (key.id().to_string(), key.to_line())),
         reused: assembly.steps().cached,
     })
 }
@@ -202,7 +206,7 @@ fn write_layers(
         .into_iter()
         .map(|(name, layer)| {
             let layer = assembly.read_layer(layer)?;
-            staging.put_public(release_path(&format!("layers/{name}"))?, layer.body.bytes())
+            staging.put_public(&format!("layers/{name}"), layer.body.bytes())
         })
         .collect()
 }

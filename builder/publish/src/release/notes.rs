@@ -8,12 +8,14 @@ use std::fmt::Write as _;
 pub(super) fn render(about: &ReleaseDraft<'_>) -> String {
     let image = &about.recipe.image;
     let mut text = format!(
-        "# {}\n\nDisk images of {}, made by imgbuild {} from the recipe and \
-         lock in `recipe/`; inputs as of {}.\n\n\
+        "# {}\n\nDisk images of {}, made by imgbuild {} from `{}` and \
+         `{}`; inputs as of {}.\n\n\
          - machines: {}, {}\n- {}Debian {}\n- nodes: {}\n\n",
         about.name,
         about.describe_cluster(),
         env!("CARGO_PKG_VERSION"),
+        about.recipe_file,
+        about.lock_file,
         date(about.epoch),
         about.describe_machines(),
         about.describe_archs(),

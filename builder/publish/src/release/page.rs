@@ -35,6 +35,8 @@ pub(super) fn html(
     environment.add_filter("size", |bytes: u64| ByteSize::bytes(bytes).to_string());
     let page = context! {
         name => about.name,
+        recipe => about.recipe_file.as_str(),
+        lock => about.lock_file.as_str(),
         builder => env!("CARGO_PKG_VERSION"),
         date => date(about.epoch),
         machine => about.describe_machines(),

@@ -1,7 +1,7 @@
 //! Parameters for creating a release.
 
 use imgbuild_attest::manifest::Packing;
-use imgbuild_attest::sign::SigningKey;
+use imgbuild_attest::{Layout, PublicKey, SigningKey};
 use imgbuild_engine::output::names::NameTemplate;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::BootKeys;
@@ -21,6 +21,26 @@ pub struct ReleaseRequest {
     pub formats: Vec<ImageFormat>,
     /// Template that overrides the default image names.
     pub names: Option<NameTemplate>,
-    /// The signing key, if any.
-    pub key: Option<SigningKey>,
+    pub layout: Layout,
+    pub signer: Option<Signer>,
+}
+
+/// The first signer of a release, whose key some of its files name.
+#[derive(Clone)]
+pub enum Signer {
+    Own(Arc<SigningKey>),
+    /// Somebody who has already published this release, with the provenance that they signed.
+    Other {
+        key: Box<PublicKey>,
+        provenance: Vec<u8>,
+    },
+}
+
+impl Signer {
+    pub fn public_key(&self) -> PublicKey {
+        match self {
+            Self::Own(key) => key.public(),
+            Self::Other { key, .. } => PublicKey::clone(key),
+        }
+    }
 }

@@ -4,7 +4,6 @@
 //! release's layers, or else files in `results/` that are named by their digests.
 
 use super::error::ReleaseError;
-use super::names::release_path;
 use super::staging::StagingDir;
 use imgbuild_attest::{FileRecord, json};
 use imgbuild_base::{AnyError, Failure};
@@ -37,8 +36,8 @@ pub(super) fn write(
                 continue;
             }
             let object = store.output(&result, name).map_err(AnyError::from)?;
-            let path = release_path(&format!("results/{}", output.digest))?;
-            files.push(staging.put_public(path, object.ok_or_else(lost)?.bytes())?);
+            let path = format!("results/{}", output.digest);
+            files.push(staging.put_public(&path, object.ok_or_else(lost)?.bytes())?);
         }
         // The inputs may be private, and the rest depends on where the result was first built.
         let public = StepResult {
@@ -49,7 +48,7 @@ pub(super) fn write(
         };
         results.insert(step.key.to_string(), public);
     }
-    files.push(staging.put_public(release_path(STEPS)?, json(&results)?.as_bytes())?);
+    files.push(staging.put_public(STEPS, json(&results)?.as_bytes())?);
     files.sort_by(|a, b| a.path.cmp(&b.path));
     Ok(files)
 }

@@ -1,7 +1,6 @@
 //! Support for releases whose images are signed with the cluster's own key.
 
 use super::error::ReleaseError;
-use super::names::release_path;
 use super::request::ReleaseRequest;
 use super::staging::StagingDir;
 use imgbuild_attest::FileRecord;
@@ -12,6 +11,8 @@ use imgbuild_pki::BootKeys;
 use imgbuild_system::boot::signed;
 use std::sync::Arc;
 
+/// The certificate of the key that has signed the images.
+pub(crate) const BOOT_CERTIFICATE: &str = "secure-boot/db.der";
 /// Certificates and signatures that let `verify --rebuild` reproduce the images without the key.
 pub(crate) const BOOT_SIGNATURES: &str = "secure-boot/signatures.pem";
 
@@ -45,8 +46,8 @@ pub(super) fn write(
     }
     let mut files = Vec::new();
     for (name, bytes) in signed::enrolment_files(keys)? {
-        files.push(staging.put_public(release_path(&format!("{DIRECTORY}/{name}"))?, &bytes)?);
+        files.push(staging.put_public(&format!("{DIRECTORY}/{name}"), &bytes)?);
     }
-    files.push(staging.put_public(release_path(BOOT_SIGNATURES)?, keys.public_pem().as_bytes())?);
+    files.push(staging.put_public(BOOT_SIGNATURES, keys.public_pem().as_bytes())?);
     Ok(files)
 }

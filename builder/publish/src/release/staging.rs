@@ -1,8 +1,8 @@
 //! A directory that is written atomically.
 
 use super::error::ReleaseError;
-use super::names::{MANIFEST, SIGNATURE, SUMS};
-use imgbuild_attest::{FileRecord, ReleasePath, Sums};
+use super::names::{MANIFEST, SUMS, is_cosignature, is_sums_or_signature};
+use imgbuild_attest::{FileRecord, Layout, ReleasePath, ReleasePathError, Sums};
 use imgbuild_base::{Digest, Events, input};
 use imgbuild_engine::output::partial::PartialPath;
 use imgbuild_engine::output::{build_lock, sync_directory_of};
@@ -42,6 +42,7 @@ pub(crate) struct StagingDir {
     target: PathBuf,
     directory: PartialPath,
     access: FilePermissions,
+    layout: Layout,
     /// Held until drop, so that concurrent releases do not share the directory.
     _lock: File,
 }
@@ -100,8 +101,18 @@ impl StagingDir {
             target: target.to_owned(),
             directory: PartialPath::new(path),
             access,
+            layout: Layout::Nested,
             _lock: lock,
         })
+    }
+
+    pub(crate) fn with_layout(self, layout: Layout) -> Self {
+        Self { layout, ..self }
+    }
+
+    /// Returns the place of the file that a nested release has at `path`.
+    pub(crate) fn locate(&self, path: &str) -> Result<ReleasePath, ReleasePathError> {
+        self.layout.locate(path)
     }
 
     /// Creates a file and its parent directories.
@@ -130,9 +141,10 @@ impl StagingDir {
     /// Writes a public file.
     pub(crate) fn put_public(
         &self,
-        path: ReleasePath,
+        path: &str,
         content: &[u8],
     ) -> Result<FileRecord, ReleaseError> {
+        let path = self.locate(path)?;
         let mut file = self.create_file(&path, FilePermissions::Public)?;
         file.write_all(content)?;
         file.sync_data()?;
@@ -143,9 +155,26 @@ impl StagingDir {
         })
     }
 
+    /// Other builders' signatures stay valid if the release that is being replaced is the same.
+    fn keep_cosignatures(&self) -> Result<(), ReleaseError> {
+        let read_sums = |dir: &Path| input::read(dir.join(SUMS)).ok();
+        let old = read_sums(&self.target);
+        if old.is_none() || old != read_sums(self.directory.path()) {
+            return Ok(());
+        }
+        for entry in fs_err::read_dir(&self.target)? {
+            let entry = entry?;
+            if let Some(name) = entry.file_name().to_str().filter(|it| is_cosignature(it)) {
+                self.put_public(name, &input::read(entry.path())?)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Moves the finished release into place, replacing any older one.
     pub(crate) fn publish(self) -> Result<PathBuf, ReleaseError> {
         check_replaceable(&self.target)?;
+        self.keep_cosignatures()?;
         let Self {
             target, directory, ..
         } = self;
@@ -228,7 +257,7 @@ fn first_unlisted(dir: &Path, prefix: &str, sums: &Sums) -> io::Result<Option<Pa
         let unlisted = if entry.file_type()?.is_dir() {
             first_unlisted(&entry.path(), &format!("{name}/"), sums)?
         } else {
-            let is_listed = [SUMS, SIGNATURE].contains(&name.as_str())
+            let is_listed = is_sums_or_signature(&name)
                 || name.parse().is_ok_and(|path| sums.get(&path).is_some());
             (!is_listed).then(|| entry.path())
         };
@@ -252,12 +281,10 @@ mod tests {
         let manifest = br#"{"builder": {"name": "imgbuild"}}"#;
         let files = [(MANIFEST, &manifest[..]), ("layers/base", content)];
         let lines = files.map(|(name, content)| {
-            let record = staging.put_public(path(name), content).unwrap();
+            let record = staging.put_public(name, content).unwrap();
             format!("{}  {name}\n", record.sha256)
         });
-        staging
-            .put_public(path(SUMS), lines.concat().as_bytes())
-            .unwrap();
+        staging.put_public(SUMS, lines.concat().as_bytes()).unwrap();
         staging
     }
 
@@ -336,7 +363,7 @@ mod tests {
         staging
             .create_file(&path("a/b"), FilePermissions::Private)
             .unwrap();
-        staging.put_public(path("a/c"), b"").unwrap();
+        staging.put_public("a/c", b"").unwrap();
         let mode = |name: &str| {
             let found = fs_err::metadata(staging.directory.path().join(name)).unwrap();
             found.mode() & 0o777

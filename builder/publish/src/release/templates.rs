@@ -1,7 +1,6 @@
 //! Writes the templates: an image without a node layer, in the formats of hypervisors and clouds.
 
 use super::error::ReleaseError;
-use super::names::release_path;
 use super::request::ReleaseRequest;
 use super::staging::{FilePermissions, StagingDir};
 use imgbuild_attest::FileRecord;
@@ -10,8 +9,16 @@ use imgbuild_base::event::Unit;
 use imgbuild_engine::images::shared_disk::SharedDisk;
 use imgbuild_engine::images::virtual_disk::VirtualDisk;
 use imgbuild_formats::source::FileSource;
+use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ImageFormat;
 use std::collections::BTreeMap;
+
+/// Returns the recipe's formats, without those of clouds that cannot attach a configuration disk. A `vhd` is also
+/// as large as the whole disk.
+pub fn list_default_formats(recipe: &Recipe) -> Vec<ImageFormat> {
+    let formats = recipe.image.formats.iter().copied();
+    (formats.filter(|format| !matches!(format, ImageFormat::Vhd | ImageFormat::Gcp))).collect()
+}
 
 /// Writes a disk in each format that fits it. Returns the files by the name of their format.
 pub(super) fn write(
@@ -35,7 +42,7 @@ pub(super) fn write(
         let suffix = format.suffix().unwrap_or_default();
         let name = format!("{stem}{suffix}");
         let task = events.start(format!("writing {name}"), None, Unit::Items);
-        let path = release_path(&name)?;
+        let path = staging.locate(&name)?;
         let file = staging.create_file(&path, FilePermissions::Public)?;
         let template = VirtualDisk {
             shared: disk,

@@ -19,8 +19,7 @@
 //! request `updates/NODE`, which does not exist. After one deploy, they request the new path.
 
 use super::error::ReleaseError;
-use super::names::release_path;
-use super::request::ReleaseRequest;
+use super::request::{ReleaseRequest, Signer};
 use super::staging::StagingDir;
 use imgbuild_attest::FileRecord;
 use imgbuild_base::{Digest, NodeName};
@@ -34,16 +33,19 @@ use imgbuild_formats::squashfs;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// Checks that the signing key is the one that nodes trust.
+/// Checks that the recipe's nodes read this release, and trust its signing key.
 pub(super) fn check(request: &ReleaseRequest) -> Result<(), ReleaseError> {
     let build = &request.build;
     let Some(updates) = &build.project.recipe.updates else {
         return Ok(());
     };
+    if let Some(release) = &updates.release {
+        return Err(ReleaseError::Follows(release.clone()));
+    }
     let wanted = updates.key.to_string();
-    match &request.key {
-        Some(key) if key.public().to_line() != wanted => Err(ReleaseError::OtherKey {
-            given: key.public().to_line(),
+    match request.signer.as_ref().map(Signer::public_key) {
+        Some(key) if key.to_line() != wanted => Err(ReleaseError::OtherKey {
+            given: key.to_line(),
             wanted,
         }),
         Some(_) => Ok(()),
@@ -97,7 +99,7 @@ pub(super) fn write(
             }
             list.push_str(&common);
             let name = list_name(&node.name);
-            let record = staging.put_public(release_path(&name)?, list.as_bytes())?;
+            let record = staging.put_public(&name, list.as_bytes())?;
             files.insert(name, record);
         }
     }
@@ -124,7 +126,7 @@ fn write_shared_files(
         let name = format!("updates/{kind}-{}.{ending}", Digest::of(bytes).short());
         let record = match files.get(&name) {
             Some(record) => record.clone(),
-            None => staging.put_public(release_path(&name)?, bytes)?,
+            None => staging.put_public(&name, bytes)?,
         };
         Ok(list_entry(files.entry(name).or_insert(record)))
     };

@@ -239,19 +239,14 @@ fn check_sboms(
 
 /// Checks that the layers in the images match the release's layer files.
 fn check_layers(manifest: &Manifest, problems: &mut ProblemList) {
-    let layers: BTreeMap<&str, Digest> = manifest
-        .layers
-        .iter()
-        .map(|layer| (layer.path.as_str(), layer.sha256))
-        .collect();
     let mut used = BTreeSet::new();
     for image in &manifest.images {
         let files = image.disk.boot.files.iter();
         for (path, file) in files.filter(|(path, _)| path.starts_with("layers/")) {
             let name = &image.file.path;
-            match layers.get(path.as_str()) {
-                Some(digest) if *digest == file.sha256 => {
-                    used.insert(path.as_str());
+            match manifest.layers.iter().find(|layer| layer.path.is(path)) {
+                Some(layer) if layer.sha256 == file.sha256 => {
+                    used.insert(&layer.path);
                 }
                 Some(_) => problems.add(format!(
                     "{MANIFEST}: {path} in {name} differs from the file in the release"
@@ -264,7 +259,8 @@ fn check_layers(manifest: &Manifest, problems: &mut ProblemList) {
             }
         }
     }
-    for path in layers.keys().filter(|path| !used.contains(*path)) {
+    let paths = manifest.layers.iter().map(|layer| &layer.path);
+    for path in paths.filter(|path| !used.contains(path)) {
         problems.add(format!("{MANIFEST}: {path} is not in any image"));
     }
 }

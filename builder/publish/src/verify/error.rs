@@ -1,7 +1,7 @@
 //! Errors from verifying a release.
 
 use crate::release::{ReleaseError, SUMS};
-use imgbuild_attest::sign::SignatureError;
+use imgbuild_attest::sign::{KeyId, SignatureError};
 use imgbuild_attest::{ReleasePath, SumsError};
 use imgbuild_base::{AnyError, ByteSize, Classified, ErrorClass, Failure, quoted, with_causes};
 use imgbuild_engine::project::ProjectError;
@@ -38,6 +38,10 @@ pub enum VerifyError {
         key: String,
         source: FetchError,
     },
+    #[error("the release lacks the signature of the key {0}")]
+    NoCosignature(KeyId),
+    #[error("{place} has the checksums of a release, but lacks its subdirectories")]
+    NoSubdirectories { place: String },
     #[error("the signature of {SUMS} is invalid")]
     Signature(#[from] SignatureError),
     #[error(transparent)]
@@ -80,6 +84,8 @@ impl Classified for VerifyError {
             Self::Problems { .. }
             | Self::NotReproduced { .. }
             | Self::NoSignature { .. }
+            | Self::NoCosignature(_)
+            | Self::NoSubdirectories { .. }
             | Self::Signature(_)
             | Self::Sums(_)
             | Self::NoManifest
@@ -120,6 +126,15 @@ impl VerifyError {
             }
             Self::NoSignature { .. } => {
                 "without --key, `verify` checks the checksums, but not who created them".to_owned()
+            }
+            Self::NoCosignature(_) => {
+                "the holder of that key adds it with `imgbuild release NAME --countersign RELEASE --sign-key FILE`"
+                    .to_owned()
+            }
+            Self::NoSubdirectories { .. } => {
+                "a server without directories, such as GitHub Releases, needs a release that was made with \
+                 `imgbuild release NAME --flat`. Otherwise upload or copy the whole directory"
+                    .to_owned()
             }
             Self::TooLarge { .. } => {
                 "download it with another tool and verify the directory".to_owned()

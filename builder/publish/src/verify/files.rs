@@ -3,7 +3,7 @@
 use super::error::VerifyError;
 use super::location::ReleaseLocation;
 use super::problems::ProblemList;
-use crate::release::{MANIFEST, SIGNATURE, SUMS};
+use crate::release::{MANIFEST, is_sums_or_signature};
 use imgbuild_attest::{Manifest, ReleasePath, Sums};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Digest, Events, Hasher};
@@ -42,6 +42,14 @@ impl ReleaseFiles {
     /// Returns the checksums of all files, including those that failed verification.
     pub(super) const fn sums(&self) -> &Sums {
         &self.sums
+    }
+
+    /// Whether the manifest has arrived, but not one of the files in subdirectories.
+    pub(super) fn lacks_subdirectories(&self) -> bool {
+        let is_nested = |path: &ReleasePath| path.as_str().contains('/');
+        self.files.keys().any(|path| path.as_str() == MANIFEST)
+            && self.sums.iter().any(|(path, _)| is_nested(path))
+            && !self.files.keys().any(is_nested)
     }
 
     /// Returns the local path of a verified file.
@@ -96,7 +104,7 @@ fn verify_local(
     };
     let mut extra: BTreeMap<&str, Option<Digest>> = digests
         .iter()
-        .filter(|(path, _)| !known(path) && ![SUMS, SIGNATURE].contains(path))
+        .filter(|(path, _)| !known(path) && !is_sums_or_signature(path))
         .map(|(path, digest)| (*path, digest.as_ref().ok().copied()))
         .collect();
     let mut files = BTreeMap::new();

@@ -25,7 +25,7 @@ impl ReleaseLocation {
     }
 
     /// Returns the path if this is a local directory.
-    pub(super) fn directory(&self) -> Option<&Path> {
+    pub(crate) fn directory(&self) -> Option<&Path> {
         self.0.as_path()
     }
 }

@@ -5,10 +5,10 @@ use super::files::ReleaseFiles;
 use super::problems::ProblemList;
 use super::request::VerifyRequest;
 use super::secure_boot;
-use crate::release;
 use crate::release::results::{STEPS, StepResults};
+use crate::release::{self, ReleaseError};
 use imgbuild_attest::manifest::ImageRecord;
-use imgbuild_attest::{Manifest, ReleasePath};
+use imgbuild_attest::{FileRecord, Layout, Manifest, ReleasePath};
 use imgbuild_base::{AnyError, Body, Untrusted};
 use imgbuild_engine::output::private_temp_dir;
 use imgbuild_engine::plan::ReleasedLayers;
@@ -31,8 +31,16 @@ pub(super) fn check(
     problems: &mut ProblemList,
 ) -> Result<usize, VerifyError> {
     let scratch = private_temp_dir("imgbuild-rebuild-")?;
-    let recipe = copy_release_file(files, &manifest.recipe.path, scratch.path())?;
-    copy_release_file(files, &manifest.lock.path, scratch.path())?;
+    let copy = |file: &FileRecord, extension| {
+        // Parsing keeps the manifest's name from leading out of the directory.
+        let name = Layout::Nested.locate(&release::input_path(&manifest.name, extension));
+        let to = scratch
+            .path()
+            .join(name.map_err(ReleaseError::from)?.as_str());
+        copy_release_file(files, &file.path, &to).map(|()| to.display().to_string())
+    };
+    let recipe = copy(&manifest.recipe, "toml")?;
+    copy(&manifest.lock, "lock")?;
     let project = Project::find(&recipe)?;
     let events = request.events.clone();
     let mut build = BuildRequest::for_release(
@@ -58,7 +66,8 @@ pub(super) fn check(
         packing,
         formats: list_template_formats(manifest),
         names: None,
-        key: None,
+        layout: manifest.layout(),
+        signer: None,
     })?;
     let secret = manifest.images.iter().filter(|image| image.secret);
     for image in secret {
@@ -153,9 +162,13 @@ fn check_results(
     problems: &mut ProblemList,
 ) -> Result<(), VerifyError> {
     let parse = |text: &[u8]| serde_json::from_slice::<StepResults>(text).ok();
-    let released = STEPS.parse().ok().and_then(|path| files.read(&path));
-    let rebuilt = parse(&imgbuild_base::input::read(again.join(STEPS))?).unwrap_or_default();
-    let Some(released) = released.and_then(|text| parse(&text)) else {
+    let path = manifest
+        .layout()
+        .locate(STEPS)
+        .map_err(ReleaseError::from)?;
+    let rebuilt = imgbuild_base::input::read(again.join(path.as_str()))?;
+    let rebuilt = parse(&rebuilt).unwrap_or_default();
+    let Some(released) = files.read(&path).and_then(|text| parse(&text)) else {
         problems.add(format!("{STEPS} cannot be read"));
         return Ok(());
     };
@@ -193,10 +206,8 @@ fn content_layers(files: &ReleaseFiles, manifest: &Manifest) -> ReleasedLayers {
                 name.starts_with(ARTIFACT_LAYER_PREFIX) || name.starts_with(PUBLIC_FILES_LAYER)
             })
             .filter_map(|name| {
-                Some((
-                    name.to_owned(),
-                    Body::new(files.read(manifest.layer(name)?)?),
-                ))
+                let file = manifest.find(&format!("layers/{name}"))?;
+                Some((name.to_owned(), Body::new(files.read(&file.path)?)))
             })
             .collect();
         let nodes = image.nodes.iter().filter_map(|node| node.parse().ok());
@@ -221,17 +232,14 @@ fn warn_about_local_layers(build: &BuildRequest) -> Result<(), AnyError> {
     Ok(())
 }
 
-/// Copies a release file into `to`, keeping its file name, and returns the new path.
 fn copy_release_file(
     files: &ReleaseFiles,
     path: &ReleasePath,
     to: &Path,
-) -> Result<String, VerifyError> {
+) -> Result<(), VerifyError> {
     let bytes = files
         .read(path)
         .ok_or_else(|| VerifyError::Changed(path.clone()))?;
-    let name = path.as_str().rsplit('/').next().unwrap_or(path.as_str());
-    let file = to.join(name);
-    fs_err::write(&file, bytes)?;
-    Ok(file.display().to_string())
+    fs_err::create_dir_all(to.with_file_name(""))?;
+    Ok(fs_err::write(to, bytes)?)
 }

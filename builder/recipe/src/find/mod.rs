@@ -85,6 +85,16 @@ impl RecipeSource {
         })
     }
 
+    /// Like `load`, but with the text of a lock that need not be on disk.
+    ///
+    /// # Errors
+    /// Returns [`RecipeErrors`] with every error found.
+    pub fn load_with_lock(&self, lock: &str) -> Result<LoadedRecipe, RecipeErrors> {
+        load_source(self.source_text(&self.file_name()), |recipe| {
+            LockedDefaults::of(recipe, lock)
+        })
+    }
+
     /// Like `load`, but for resolving the recipe's packages again.
     ///
     /// # Errors

@@ -1,9 +1,10 @@
 //! Keys of `[updates]`.
 
-use super::forms::{COMMAND, RELEASE, RELEASE_KEY, WINDOW as WINDOW_FORM};
+use super::forms::{COMMAND, HOST, RELEASE, RELEASE_KEY, WINDOW as WINDOW_FORM};
 use crate::checker::{IntegerRange, Key, ListOf, Located, Required};
 use crate::language::Section;
 use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, UpdateWindow};
+use imgbuild_base::ClusterName;
 
 const ONE_RULE: &str = "nodes restart one at a time, so they must all use the same settings";
 
@@ -17,6 +18,8 @@ pub(crate) static UPDATES: Section = Section {
     own: &[
         &URL.spec,
         &KEY.spec,
+        &COSIGNERS.spec,
+        &FOLLOWED.spec,
         &WINDOW.spec,
         &CHECKS.spec,
         &BEFORE_RESTART.spec,
@@ -41,6 +44,26 @@ pub(crate) static KEY: Key<ReleaseKey> = Key::optional(
     "The minisign public key for verifying releases: the second line of its file.",
 )
 .aliases(&["public_key", "minisign", "signed_by"])
+.cluster_only(ONE_RULE);
+
+pub(crate) static COSIGNERS: Key<Vec<Located<ReleaseKey>>, Required> = Key::default(
+    "cosigners",
+    &ListOf(&RELEASE_KEY),
+    "[]",
+    "The public keys of further builders. Nodes and `--from` accept a release only after each of them has \
+     reproduced and signed it, with `imgbuild release --countersign`.",
+)
+.aliases(&["keys", "countersigners"])
+.cluster_only(ONE_RULE);
+
+pub(crate) static FOLLOWED: Key<ClusterName> = Key::optional(
+    "release",
+    &HOST,
+    "the cluster's name",
+    "The cluster whose releases these nodes install. If that is a different one, `imgbuild lock` takes all \
+     pins from its release.",
+)
+.aliases(&["follow", "follows", "product"])
 .cluster_only(ONE_RULE);
 
 pub(crate) static WINDOW: Key<UpdateWindow, Required> = Key::default(

@@ -98,6 +98,19 @@ pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
     )
 }
 
+/// Like [`load`], with the defaults that the text of its `lock` pins.
+///
+/// # Errors
+/// Returns [`RecipeErrors`] with every error and its span.
+pub fn load_with_lock(text: &str, file_name: &str, lock: &str) -> Result<Recipe, RecipeErrors> {
+    let written = SourceText {
+        text,
+        name: file_name,
+        siblings: SiblingFiles::None,
+    };
+    Ok(load_source(written, |recipe| LockedDefaults::of(recipe, lock))?.recipe)
+}
+
 /// Parses and validates a recipe and the files that it extends, with the defaults that its lock pins.
 pub(crate) fn load_source(
     written: SourceText<'_>,
@@ -251,7 +264,8 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
         .as_ref()
         .map_err(|&reported| reported)
         .and_then(updates::read_restart_hooks);
-    let updates = updates.and_then(|table| updates::read(&table));
+    let name = cluster.as_ref().ok().map(|cluster| &cluster.name);
+    let updates = updates.and_then(|table| updates::read(&table, name));
     let admin_files = root
         .section(&keys::ADMIN)
         .and_then(|table| admin::read(&table));

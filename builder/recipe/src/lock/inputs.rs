@@ -173,6 +173,12 @@ impl LockInputs {
         for (key, _) in wishes.into_iter().filter(|(_, wished)| *wished) {
             inputs.insert(key.to_owned(), "yes".to_owned());
         }
+        if let Some(release) = recipe.followed_release() {
+            inputs.insert("updates.release".to_owned(), release.to_string());
+            // The lock says which of the release's nodes each one follows.
+            let names = recipe.nodes.iter().map(|node| &node.name);
+            inputs.extend(names.map(|name| (format!("node.{name}.name"), name.to_string())));
+        }
         for repository in &recipe.repositories {
             let key = format!("repository.{}", repository.name);
             inputs.insert(key, repository.to_string());

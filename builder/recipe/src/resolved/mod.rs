@@ -208,6 +208,11 @@ impl Recipe {
         self.all_nodes().has_wifi()
     }
 
+    /// Returns the cluster whose releases the nodes install, unless it is their own.
+    pub fn followed_release(&self) -> Option<&ClusterName> {
+        self.updates.as_ref()?.release.as_ref()
+    }
+
     /// Whether nodes copy their snapshots to object storage.
     pub fn has_upload(&self) -> bool {
         let mut snapshots = self.snapshots.iter();

@@ -55,7 +55,18 @@ impl FromStr for Region {
 
 /// The public key that verifies releases: the second line of a minisign public key file.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
-pub struct ReleaseKey(String);
+#[display("{text}")]
+pub struct ReleaseKey {
+    text: String,
+    id: u64,
+}
+
+impl ReleaseKey {
+    /// Returns the key's ID as minisign prints it.
+    pub fn id(&self) -> String {
+        format!("{:016X}", self.id)
+    }
+}
 
 impl FromStr for ReleaseKey {
     type Err = ValueError;
@@ -64,10 +75,15 @@ impl FromStr for ReleaseKey {
     /// (32 bytes).
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let bytes = base64::engine::general_purpose::STANDARD.decode(text.trim());
-        match bytes {
-            Ok(bytes) if bytes.len() == 42 && bytes.starts_with(b"Ed") => {
-                Ok(Self(text.trim().to_owned()))
-            }
+        let bytes = bytes.unwrap_or_default();
+        match bytes
+            .strip_prefix(b"Ed")
+            .and_then(<[u8]>::split_first_chunk)
+        {
+            Some((id, key)) if key.len() == 32 => Ok(Self {
+                text: text.trim().to_owned(),
+                id: u64::from_le_bytes(*id),
+            }),
             _ => Err(value_error(
                 text,
                 "a minisign public key: expected the second line of minisign.pub, which begins with RW",

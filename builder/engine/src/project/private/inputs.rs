@@ -110,6 +110,12 @@ pub fn keep_inputs_out_of_git(project: &Project, events: &Events) {
     }
 }
 
+/// Returns the private files that a build needs and this checkout lacks, apart from the cluster's secret.
+pub fn list_absent_inputs(project: &Project) -> Vec<PathBuf> {
+    let files = recipe_private_files(project).into_keys();
+    (files.filter(|path| *path != project.secret_path() && !path.exists())).collect()
+}
+
 /// Returns the private files, each with its role: the recipe's, and the user's own.
 fn private_files(project: &Project) -> BTreeMap<PathBuf, String> {
     let mut files = project.private_files.clone();

@@ -8,6 +8,6 @@
 mod inputs;
 mod node_files;
 
-pub use inputs::keep_inputs_out_of_git;
 pub(crate) use inputs::{PrivateInputs, find_tracked_inputs};
+pub use inputs::{keep_inputs_out_of_git, list_absent_inputs};
 pub(crate) use node_files::{check_private_files, check_public_files, find_exposed_secrets};

@@ -4,7 +4,7 @@ mod published;
 
 pub use published::PublicInputs;
 
-use crate::lock::{Lock, ScriptProblem};
+use crate::lock::{FollowedRelease, Lock, ScriptProblem};
 use crate::output;
 use crate::output::names::{NameTemplate, OutputNames};
 use crate::plan::{BuildPlan, LocalContent, PlanError, PlanInput, ReleasedLayers};
@@ -399,6 +399,9 @@ impl BuildRequest {
             &self.sources,
         )
         .map(|composer| composer.with_lock_time(times.now))
+        .map(|composer| {
+            composer.with_followed_nodes(FollowedRelease::map_names(self.lock.release.as_ref()))
+        })
         .map(|composer| composer.with_packages_locked(self.lock.epoch))
     }
 

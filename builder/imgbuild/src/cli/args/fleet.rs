@@ -1,6 +1,7 @@
 //! Subcommands of `fleet`.
 
 use super::common::IdentityArgs;
+use super::release::SigningArgs;
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 
@@ -36,6 +37,7 @@ pub(crate) enum FleetCommand {
 
 /// Options of `fleet build`.
 #[derive(Args, Debug)]
+#[command(mut_arg("sign_key", |arg| arg.requires("public")))]
 pub(crate) struct FleetBuildArgs {
     /// The directory that contains the recipes. It only needs the secrets of this worker's
     /// clusters.
@@ -52,9 +54,13 @@ pub(crate) struct FleetBuildArgs {
     pub(crate) out: PathBuf,
 
     /// Build images without keys, as `imgbuild release` does. This needs no secrets. Complete the
-    /// images with `imgbuild node-layer` on a machine that has the secrets.
+    /// images with `imgbuild node-layer` on a machine that has the secrets. Recipes that follow a different
+    /// cluster's release are skipped.
     #[arg(long, conflicts_with = "identity")]
     pub(crate) public: bool,
+
+    #[command(flatten)]
+    pub(crate) signing: SigningArgs,
 
     #[command(flatten)]
     pub(crate) opening: IdentityArgs,

@@ -61,7 +61,7 @@ impl AddressOrNone {
 /// The way to a running cluster, with the names of etcdctl's options.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ExistingClusterArgs {
-    /// Describe the running etcd cluster that has this client URL. It is only read.
+    /// Describe the running etcd cluster at this client URL.
     #[arg(
         long,
         value_name = "URL",
@@ -70,11 +70,11 @@ pub(crate) struct ExistingClusterArgs {
     )]
     pub(crate) from_cluster: Option<Endpoint>,
 
-    /// That cluster's CA certificate, which the recipe then names.
+    /// That cluster's CA certificate.
     #[arg(long, value_name = "FILE", requires = "from_cluster")]
     pub(crate) cacert: Option<PathBuf>,
 
-    /// A client certificate for it, with the role root if it has users.
+    /// A client certificate for it, with the role root.
     #[arg(long, value_name = "FILE", requires = "from_cluster")]
     pub(crate) cert: Option<PathBuf>,
 
@@ -82,7 +82,7 @@ pub(crate) struct ExistingClusterArgs {
     #[arg(long, value_name = "FILE", requires = "from_cluster")]
     pub(crate) key: Option<PathBuf>,
 
-    /// The private key of the CA, which the recipe then names. Builds need it.
+    /// The private key of the CA, which builds need.
     #[arg(
         id = "cakey",
         long = "ca-key",
@@ -113,7 +113,7 @@ pub(crate) struct InitArgs {
     #[command(flatten)]
     pub(crate) cluster: ExistingClusterArgs,
 
-    /// Update a copy that --from made to this version of the built-in recipe.
+    /// Update a copy that --from made to the current recipe.
     ///
     /// Untouched files are replaced. Edited ones are kept, with the new version in FILE.new.
     #[arg(
@@ -163,7 +163,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "N", conflicts_with = "node", value_parser = number_parser::<u16>(1, 99))]
     pub(crate) nodes: Option<u16>,
 
-    /// A node's name and address; repeat for each node, instead of using --nodes.
+    /// A node's name and address, instead of --nodes; can be repeated.
     ///
     /// For nodes in different networks, leave out --subnet and add each node's gateway, as in
     /// a=203.0.113.5/26@203.0.113.1.
@@ -190,7 +190,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "SSID", requires = "wifi_country")]
     pub(crate) wifi: Option<Ssid>,
 
-    /// The two-letter country code, which determines the radio channels and power.
+    /// The two-letter country code, for the radio's channels.
     #[arg(long, value_name = "CC", requires = "wifi")]
     pub(crate) wifi_country: Option<Country>,
 

@@ -39,7 +39,7 @@ pub(crate) use operate::{
 };
 pub(crate) use pki::{PkiArgs, PkiCommand};
 pub(crate) use power::{PowerArgs, RebootArgs, ShutdownArgs};
-pub(crate) use release::{FromReleaseArgs, ReleaseArgs, VerifyArgs};
+pub(crate) use release::{FromReleaseArgs, ReleaseArgs, SigningArgs, VerifyArgs};
 pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
 pub(crate) use secret::{ReplaceSecretArgs, SecretArgs, SecretCommand, ShowSecretArgs};
 pub(crate) use store::StoreCommand;
@@ -154,10 +154,13 @@ pub(crate) enum CliCommand {
         #[arg(long)]
         all: bool,
         /// Take the versions that this other recipe's lock has, such as those that staging has tested.
+        ///
+        /// For a recipe that follows a different cluster's release, this is the directory or URL of that release
+        /// [default: updates.url].
         #[arg(long, value_name = "NAME", conflicts_with = "all", add = complete::recipes())]
         from: Option<String>,
-        /// Accept older versions from that lock.
-        #[arg(long, requires = "from")]
+        /// Accept older versions from that lock or release.
+        #[arg(long)]
         allow_downgrade: bool,
         /// Make certificates valid from now, and keep everything else. This needs no network, and the
         /// next build rebuilds only the node layers.

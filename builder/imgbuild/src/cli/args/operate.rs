@@ -247,7 +247,7 @@ pub(crate) struct DeployArgs {
     #[arg(long, conflicts_with = "rollback")]
     pub(crate) allow_revoked: bool,
 
-    /// Let the recipe's first etcd users replace those that were made by hand.
+    /// Let the recipe's first etcd users replace hand-made ones.
     #[arg(long, conflicts_with = "rollback")]
     pub(crate) remove_users: bool,
 

@@ -46,13 +46,28 @@ pub(crate) struct ReleaseArgs {
     #[arg(long, value_name = "TEMPLATE")]
     pub(crate) name_template: Option<NameTemplate>,
 
-    /// Sign with this minisign secret key.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) sign_key: Option<PathBuf>,
+    /// Put all files into one directory, as GitHub Releases needs.
+    #[arg(long)]
+    pub(crate) flat: bool,
 
-    /// The file with the signing key's passphrase [default: $IMGBUILD_SIGN_PASSPHRASE].
-    #[arg(long, value_name = "FILE", requires = "sign_key")]
-    pub(crate) sign_passphrase: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) signing: SigningArgs,
+
+    /// Add a signature to this release, if this checkout reproduces it.
+    ///
+    /// Everything is built again, without the store's results or a cache. Pass the same options as the first
+    /// builder. Only the signature is written: into --out, the release's directory, or the working directory.
+    #[arg(
+        long,
+        value_name = "DIR|URL",
+        requires = "sign_key",
+        conflicts_with_all = ["with_secrets", "boot_key"]
+    )]
+    pub(crate) countersign: Option<String>,
+
+    /// Its first signer's public key [default: updates.key].
+    #[arg(long, value_name = "KEY", requires = "countersign")]
+    pub(crate) key: Option<String>,
 
     /// Sign for Secure Boot with this file from `imgbuild secret boot-key` [default: with the secret].
     #[arg(long, value_name = "FILE", conflicts_with = "with_secrets")]
@@ -75,6 +90,18 @@ pub(crate) struct ReleaseArgs {
 
     #[command(flatten)]
     pub(crate) authority: AuthorityArgs,
+}
+
+/// The key that signs a release.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct SigningArgs {
+    /// Sign with this minisign secret key.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) sign_key: Option<PathBuf>,
+
+    /// The file with the signing key's passphrase [default: $IMGBUILD_SIGN_PASSPHRASE].
+    #[arg(long, value_name = "FILE", requires = "sign_key")]
+    pub(crate) sign_passphrase: Option<PathBuf>,
 }
 
 /// Compression format for images.
@@ -105,9 +132,9 @@ pub(crate) struct VerifyArgs {
     #[arg(value_name = "DIR|URL")]
     pub(crate) place: String,
 
-    /// The minisign public key that must have signed the release, or its file.
+    /// The minisign public key that must have signed the release, or its file. Repeat it to require several.
     #[arg(long, value_name = "KEY")]
-    pub(crate) key: Option<String>,
+    pub(crate) key: Vec<String>,
 
     /// Also rebuild the images from the release's recipe and lock, and compare.
     #[arg(long)]
@@ -118,12 +145,12 @@ pub(crate) struct VerifyArgs {
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct FromReleaseArgs {
     /// Take the shared layers from this signed release.
-    #[arg(long, value_name = "DIR|URL", requires = "key")]
+    #[arg(long, value_name = "DIR|URL")]
     pub(crate) from: Option<String>,
 
-    /// The minisign public key that has signed the release, or its file.
+    /// The minisign public key that must have signed it, or its file; can be repeated [default: the recipe's].
     #[arg(long, value_name = "KEY", requires = "from")]
-    pub(crate) key: Option<String>,
+    pub(crate) key: Vec<String>,
 }
 
 impl FromReleaseArgs {

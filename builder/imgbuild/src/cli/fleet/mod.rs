@@ -3,10 +3,11 @@
 mod plan;
 
 use super::args::{FleetBuildArgs, FleetCommand, GlobalArgs};
-use super::{cache, request};
+use super::{cache, request, signing};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
+use imgbuild_attest::Layout;
 use imgbuild_attest::manifest::Packing;
 use imgbuild_base::{Failure, counted, quoted, with_causes};
 use imgbuild_engine::build;
@@ -17,7 +18,7 @@ use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::{BuildOptions, BuildRequest};
 use imgbuild_engine::project::{Project, hazards};
 use imgbuild_engine::resources::ResourceOptions;
-use imgbuild_publish::release::{self, ReleaseRequest};
+use imgbuild_publish::release::{self, ReleaseRequest, Signer};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -66,10 +67,13 @@ fn warm_cache(terminal: &Terminal, global: &GlobalArgs, recipes: &Path) -> Resul
 
 fn build_shard(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Result<()> {
     let shard = resolve_shard(&args.shard)?;
-    let fleet = load_fleet(terminal, &args.recipes)?;
+    let signer = signing::read_signer(&args.signing, terminal)?;
+    let mut fleet = load_fleet(terminal, &args.recipes)?;
     let resources = cache::resource_options(terminal, global)?;
     fs_err::create_dir_all(&args.out)?;
-    if !args.public {
+    if args.public {
+        fleet.remove_followers();
+    } else {
         keep_out_of_git(PrivateFile::Directory(&args.out), &terminal.events());
     }
     let own = fleet.shard_projects(shard);
@@ -77,7 +81,7 @@ fn build_shard(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) 
         let out = args.out.join(project.name());
         let began = Instant::now();
         let files = if args.public {
-            build_public_files(terminal, &resources, project, out)?
+            build_public_files(terminal, &resources, project, signer.clone(), out)?
         } else {
             build_cluster(terminal, &resources, project, args, out)?
         };
@@ -135,19 +139,21 @@ fn build_public_files(
     terminal: &Terminal,
     resources: &ResourceOptions,
     project: &Project,
+    signer: Option<Signer>,
     out: PathBuf,
 ) -> Result<usize> {
     let build = BuildRequest::without_secrets(project.clone(), resources, terminal.events())?;
     hazards::refuse_for_release(&build)?;
     let released = release::release(&ReleaseRequest {
-        formats: build.project.recipe.image.formats.clone(),
+        formats: release::list_default_formats(&build.project.recipe),
         boot_keys: None,
         build,
         out,
         secrets: false,
         packing: Packing::Zstd,
         names: None,
-        key: None,
+        layout: Layout::Nested,
+        signer,
     })?;
     Ok(released.files.len())
 }

@@ -1,8 +1,9 @@
 //! Explains why a release does not have the results that a recipe needs.
 
+use crate::signed_release::SignedRelease;
 use imgbuild_attest::Manifest;
 use imgbuild_attest::manifest::Builder;
-use imgbuild_base::Untrusted;
+use imgbuild_base::{AnyError, Untrusted};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::lock::diff::{LockChange, diff};
 use imgbuild_engine::project::request::BuildRequest;
@@ -12,13 +13,14 @@ use similar::{ChangeTag, TextDiff};
 /// The number of packages, and of settings, that are listed.
 const MOST_LINES: usize = 12;
 
-/// Returns one line for each difference between the request, and a release with this recipe and lock.
-pub(super) fn list(
+/// Returns one line for each difference between the request and the release.
+pub(crate) fn list(
     request: &BuildRequest,
+    release: &SignedRelease<'_>,
     manifest: &Manifest,
-    recipe: &str,
-    lock: &str,
-) -> Vec<String> {
+) -> Result<Vec<String>, AnyError> {
+    let recipe = &release.read_text(&manifest.recipe)?;
+    let lock = &release.read_text(&manifest.lock)?;
     let mut lines = Vec::new();
     let (theirs, ours) = (&manifest.builder.version, Builder::this().version);
     if *theirs != ours || manifest.results.is_empty() {
@@ -38,7 +40,11 @@ pub(super) fn list(
     }
     let project = &request.project;
     if let Ok(own) = public_recipe(project.text(), &project.recipe) {
-        lines.extend(shorten(compare_settings(recipe, &own)));
+        let mut settings = compare_settings(recipe, &own);
+        if project.recipe.followed_release().is_some() {
+            settings.retain(|line| !is_of_site(line));
+        }
+        lines.extend(shorten(settings));
     }
     if lines.is_empty() {
         lines.push(
@@ -47,7 +53,14 @@ pub(super) fn list(
                 .to_owned(),
         );
     }
-    (lines.iter().map(|line| Untrusted(line).to_string())).collect()
+    Ok((lines.iter().map(|line| Untrusted(line).to_string())).collect())
+}
+
+/// Whether this difference is expected between a site and the release that it follows.
+fn is_of_site(line: &str) -> bool {
+    let own = ["[[node]]", "name =", "address =", "member =", "nodes ="];
+    let setting = line.split_once(": ").map_or(line, |(_, setting)| setting);
+    own.iter().any(|start| setting.starts_with(start))
 }
 
 fn compare_locks(released: &Lock, own: &Lock) -> Vec<String> {
