@@ -6,7 +6,7 @@ use super::node_files::{Activation, LayerComparison, is_metadata};
 use crate::node::{FileRole, Generation, LayerEntries};
 use crate::stage::{ChangeOutline, DeployEffect, RebootCause, RebootReason, UnitAction};
 use imgbuild_base::Digest;
-use imgbuild_cluster::{CERTIFICATES_UNTIL, trust};
+use imgbuild_cluster::{CERTIFICATES_UNTIL, ETCD_USERS, trust};
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +35,8 @@ pub struct NodeChanges {
     /// The new layer's marks of its trusted CAs, changed or not.
     trust_marks: BTreeSet<String>,
     units: BTreeMap<String, UnitAction>,
+    /// Whether a file changes that path units on the node may be watching: a certificate, or etcd's users.
+    wakes_units: bool,
     pub(super) reboot_causes: BTreeSet<RebootCause>,
     /// The changed paths in the node layer that are not for `renew` to change.
     pub(super) edits: BTreeSet<String>,
@@ -53,6 +55,7 @@ impl NodeChanges {
             parents: BTreeSet::new(),
             trust_marks: BTreeSet::new(),
             units: BTreeMap::new(),
+            wakes_units: false,
             reboot_causes: BTreeSet::new(),
             edits: BTreeSet::new(),
             credentials: CredentialChange::default(),
@@ -107,6 +110,7 @@ impl NodeChanges {
             self.add_unit(unit, action);
         }
         self.outline.merge(other.outline);
+        self.wakes_units |= other.wakes_units;
         self.other_kernel |= other.other_kernel;
         self.is_ca_untrusted |= other.is_ca_untrusted;
         self.edits.extend(other.edits);
@@ -130,6 +134,10 @@ impl NodeChanges {
             DeployEffect::Etcd => [(ETCD_UNIT.to_owned(), UnitAction::Restart)].into(),
             _ => BTreeMap::new(),
         }
+    }
+
+    pub(super) fn spares_units(&self) -> bool {
+        self.units.is_empty() && !self.wakes_units
     }
 
     pub(super) fn stops_etcd(&self) -> bool {
@@ -246,6 +254,7 @@ impl NodeChanges {
                 self.reboot_causes.insert(RebootCause { reason, change });
             }
         }
+        self.wakes_units |= layers.is_certificate(path) || path == ETCD_USERS;
         self.files.insert(path.to_owned());
         self.outline.add_path(path, layers);
         if !is_metadata(path) {
@@ -289,7 +298,6 @@ mod tests {
     use super::*;
     use crate::deploy::generation_file::GenerationFile;
     use imgbuild_base::{Body, Epoch, Meta, Tree, TreePath};
-    use imgbuild_cluster::ETCD_USERS;
     use imgbuild_cluster::live::LIVE_RULES;
 
     const UNIT: &str = "etc/systemd/system/etcd.service";

@@ -106,6 +106,7 @@ impl NodeChange for NodeDeploy<'_, '_> {
             DeployEffect::Live => {
                 impact.stops_etcd = changes.stops_etcd();
                 impact.stops_services = changes.stops_services();
+                impact.spares_units = changes.spares_units();
             }
             DeployEffect::Restart => impact = ChangeImpact::reboot(),
         }

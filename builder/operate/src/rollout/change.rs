@@ -130,6 +130,8 @@ pub(crate) struct ChangeImpact {
     /// Whether a service other than etcd stops, so that the recipe's hooks run.
     pub(crate) stops_services: bool,
     pub(crate) reboots: bool,
+    /// Whether a trial only switches files, and no unit starts, stops or reloads.
+    pub(crate) spares_units: bool,
     pub(crate) changes_etcd_users: bool,
     /// Whether the node rolls back unless the change is confirmed.
     pub(crate) is_trial: bool,

@@ -179,7 +179,12 @@ pub(super) fn until_healthy(
             }
             // The second answer also proves that a later run can still log in.
             node.reconnect();
-            (was_healthy, pause) = (true, SETTLE_TIME);
+            was_healthy = true;
+            pause = if impact.spares_units {
+                Duration::ZERO
+            } else {
+                SETTLE_TIME
+            };
             continue;
         }
         let has_failed_unit = new.iter().any(|it| it.kind == ProblemKind::FailedUnit);
