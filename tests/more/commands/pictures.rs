@@ -19,11 +19,11 @@ fn graph(recipe: &Path, store: &Path, words: &[&str]) -> Command {
 }
 
 #[test]
-fn svg_graph_shows_each_step_kind_with_its_count() {
+fn graph_has_the_steps_of_the_chosen_formats() {
     let dir = scratch();
     let recipe = small_copy(dir.path(), "vm-3node");
     let store = dir.path().join("store");
-    let formats = ["--image-format", "img,overlay"];
+    let formats = ["--format", "img,overlay"];
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for line in must(&mut graph(&recipe, &store, &formats)).lines() {
         let names: Vec<&str> = line.split('"').skip(1).step_by(2).collect();
@@ -35,40 +35,7 @@ fn svg_graph_shows_each_step_kind_with_its_count() {
         }
     }
     assert!(counts.len() > 10 && counts["unpack"] > 50, "{counts:?}");
-
-    let draw = || must(graph(&recipe, &store, &formats).args(["--format", "svg"]));
-    let drawing = draw();
-    assert_eq!(drawing, draw());
-    let file = dir.path().join("steps.svg");
-    fs_err::write(&file, &drawing).unwrap();
-    tool("xmllint", &["--noout", file.to_str().unwrap()]);
-    // Text elements appear in box order, as count, kind and description.
-    let texts: Vec<&str> = drawing
-        .split("</text>")
-        .filter_map(|text| Some(text.rsplit_once('>')?.1))
-        .collect();
-    for (kind, count) in &counts {
-        let count = count.to_string();
-        let is_there = texts.windows(2).any(|pair| pair == [&count, kind]);
-        assert!(is_there, "{count} {kind}: {texts:?}");
-    }
-    assert_eq!(drawing.matches("class=\"box\"").count(), counts.len());
-    assert!(!drawing.contains(" s</text>") && !drawing.contains("last build"));
-
-    // Durations recorded in the store are included.
-    fs_err::create_dir_all(&store).unwrap();
-    fs_err::write(
-        store.join("durations.json"),
-        "{\"unpack\": 83.4, \"boot\": 0.25}",
-    )
-    .unwrap();
-    assert_says(&draw(), &[">83 s</text>", ">250 ms</text>", "last build"]);
-
-    let output = must_fail(
-        graph(&recipe, &store, &["--format", "pdf"]).arg("--quiet"),
-        2,
-    );
-    assert_says(&output, &["pdf", "dot", "svg"]);
+    assert_eq!((counts["disk"], counts["overlay"]), (3, 3));
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! `show`, `why` and `graph`: explain what a build would do and why.
 
-use super::args::{BuildArgs, GlobalArgs, GraphForm};
+use super::args::{BuildArgs, GlobalArgs};
 use super::request::load_project;
-use crate::drawing;
 use crate::failure::Result;
 use crate::messages::explain::{StepState, StepsToRun};
 use crate::messages::{self, Message};
@@ -110,17 +109,10 @@ fn pending_steps(request: &BuildRequest) -> Result<(BTreeMap<&'static str, Steps
     Ok((steps, packages.map(|package| package.size.get()).sum()))
 }
 
-/// Runs `imgbuild graph`, which prints the build steps as Graphviz DOT or SVG.
-pub(crate) fn graph(terminal: &Terminal, request: &BuildRequest, form: GraphForm) -> Result<()> {
+/// Runs `imgbuild graph`, which prints the build steps as Graphviz DOT.
+pub(crate) fn graph(terminal: &Terminal, request: &BuildRequest) -> Result<()> {
     let plan = request.plan()?;
-    terminal.print_result(&match form {
-        GraphForm::Dot => render_dot(request, &plan)?,
-        GraphForm::Svg => {
-            let history = terminal.history();
-            let name = request.project.name();
-            drawing::steps::svg(name, &plan.graph, |kind| history.last_duration(kind))
-        }
-    });
+    terminal.print_result(&render_dot(request, &plan)?);
     let steps = summary::step_records(&plan)
         .into_iter()
         .map(|(name, record)| (name, record_message(record)));

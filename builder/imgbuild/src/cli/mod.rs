@@ -185,10 +185,9 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
                 &step,
             )
         }
-        CliCommand::Graph(args) => {
-            let build = args.build_args().with_expiry(ExpiryPolicy::Warn);
-            let request = build_request(terminal, &global, &args.name, &build)?;
-            explain::graph(terminal, &request, args.form())
+        CliCommand::Graph { name, build } => {
+            let build = build.with_expiry(ExpiryPolicy::Warn);
+            explain::graph(terminal, &build_request(terminal, &global, &name, &build)?)
         }
         CliCommand::Store(command) => store::store(terminal, &global, &command),
         CliCommand::Cache(command) => cache::cache(terminal, &global, &command),

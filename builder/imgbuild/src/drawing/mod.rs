@@ -1,10 +1,8 @@
-//! Diagrams of a build: its [`steps`] and their durations ([`timings`]).
+//! The diagram of a build's [`timings`].
 //!
-//! Each is a self-contained file with its own background, so it is readable on both light and dark
+//! It is a self-contained file with its own background, so it is readable on both light and dark
 //! pages. Steps are coloured by where their results are stored.
 
-mod rows;
-pub(crate) mod steps;
 pub(crate) mod timings;
 
 use imgbuild_engine::graph::ResultStorage;

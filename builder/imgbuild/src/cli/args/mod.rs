@@ -8,7 +8,6 @@ mod comparison;
 pub(crate) mod complete;
 mod diff;
 mod fleet;
-mod graph;
 mod init;
 mod machine;
 mod node;
@@ -29,7 +28,6 @@ pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs, privat
 pub(crate) use comparison::ComparisonArgs;
 pub(crate) use diff::DiffArgs;
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
-pub(crate) use graph::{GraphArgs, GraphForm};
 pub(crate) use init::{AddressOrNone, InitArgs};
 pub(crate) use machine::ImitatedMachine;
 pub(crate) use node::{LogsArgs, ReplaceDiskArgs, SshArgs};
@@ -220,9 +218,14 @@ pub(crate) enum CliCommand {
         #[command(flatten)]
         build: BuildArgs,
     },
-    /// Print the build graph, in Graphviz's language or as SVG.
-    #[command(mut_arg("format", |formats| formats.long("image-format")))]
-    Graph(GraphArgs),
+    /// Print the build graph, in Graphviz's language.
+    Graph {
+        /// The recipe.
+        #[arg(add = complete::recipes())]
+        name: String,
+        #[command(flatten)]
+        build: BuildArgs,
+    },
     /// Manage the store.
     #[command(subcommand)]
     Store(StoreCommand),

@@ -76,12 +76,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     ),
     (
         "graph",
-        "Draw the steps of a build",
-        "imgbuild graph home --format svg > home.svg",
-    ),
-    (
-        "graph",
-        "Draw every single step with Graphviz",
+        "Draw the steps of a build with Graphviz",
         "imgbuild graph home | dot -Tsvg > home.svg",
     ),
     ("run", "Try the images on this machine", "imgbuild run home"),
