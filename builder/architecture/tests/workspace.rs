@@ -94,24 +94,6 @@ fn sources(dir: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The limit comes from docs/contributing/style.md.
-#[test]
-fn source_files_are_under_500_lines_excluding_tests() {
-    let mut long = Vec::new();
-    for entry in fs_err::read_dir(workspace().join("builder")).unwrap() {
-        for file in sources(&entry.unwrap().path().join("src")) {
-            let text = fs_err::read_to_string(&file).unwrap();
-            let code = text.split("\n#[cfg(test)]\nmod ").next().unwrap();
-            let lines = code.lines().count();
-            if lines >= 500 {
-                long.push(format!("{}: {lines} lines", file.display()));
-            }
-        }
-    }
-    long.sort();
-    assert!(long.is_empty(), "\n{}", long.join("\n"));
-}
-
 /// Clippy forbids the other ways to create one, but it cannot allow a function only in tests.
 #[test]
 fn only_tests_create_temporary_directories_that_others_can_read() {

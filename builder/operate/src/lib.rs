@@ -47,7 +47,6 @@ mod downgrade;
 mod etcd_users;
 pub mod first_boot;
 pub mod flaws;
-mod host_keys;
 pub mod interrupted_restore;
 mod join_layer;
 mod kept_files;

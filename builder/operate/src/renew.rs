@@ -3,9 +3,9 @@
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::run::{DeployCallbacks, DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions, require_deployed};
+use crate::new_secret;
 use crate::rollout::RolloutOptions;
 use crate::stage::{OperationStage, StageCallback};
-use crate::{host_keys, new_secret};
 use imgbuild_base::{AnyError, ErrorClass, Failure};
 use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
@@ -119,8 +119,8 @@ fn deploy_stages(
         if let Some((request, _)) = &last {
             new_secret::prepare_disks(request, keys.rotation_stage())?;
         }
-        if let (RotationStage::Settled, Some((request, _))) = (keys.rotation_stage(), &last) {
-            keys.ssh = host_keys::revoke_old(request)?;
+        if keys.rotation_stage() == RotationStage::Settled {
+            keys.ssh = keys.ssh.current_only();
         }
         lock = lock.with_keys(keys);
         if keys.rotation_stage() == RotationStage::Settled {

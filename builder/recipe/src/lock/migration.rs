@@ -1,4 +1,4 @@
-//! Brings a lock of version 1 to today's form. Nothing else knows that there was another.
+//! Brings a lock of version 1 to today's form.
 //!
 //! Version 1 left out each input that had the first release's default, and kept defaults among the
 //! inputs. The result has every input, and in `[defaults]` each former default that a running node
