@@ -9,7 +9,8 @@ use crate::support::{must, must_fail, run, scratch};
 
 /// Each site's bridge has this address, too.
 const GITHUB: &str = "192.0.2.1";
-const CHECK: &str = "checks = ['test ! -e /var/old-hardware || grep -q 1 /etc/product']\n";
+const CHECK: &str =
+    "checks = ['test ! -e /var/old-hardware || test \"$(cat /etc/product)\" = \"version 1\"']\n";
 
 struct Site {
     name: &'static str,
@@ -91,8 +92,8 @@ fn three_sites_update_from_one_release_and_one_rolls_back() {
     }
     must(&mut bern.nodes.shell("bern-1", "etcdctl put kept yes"));
     // A failed trial would take a quarter of an hour.
-    let script =
-        "touch /var/old-hardware; sed -i s/^TRIAL=.*/TRIAL=60/ /usr/local/lib/imgbuild/update";
+    let script = r#"touch /var/old-hardware; cd /usr/local/lib/imgbuild; text=$(cat update)
+        printf '%s\n' "${text%%TRIAL=900*}TRIAL=60${text#*TRIAL=900}" >update"#;
     must(&mut chur.nodes.shell("chur-1", script));
 
     replace_in(&product, "version 1", "version 2");

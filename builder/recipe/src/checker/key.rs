@@ -168,6 +168,12 @@ impl<T, A: Copy> Key<T, A> {
         self
     }
 
+    /// Lets a release publish the key's value.
+    pub(crate) const fn public(mut self) -> Self {
+        self.spec.is_public = true;
+        self
+    }
+
     /// Forbids the key in node sections, for the given reason.
     pub(crate) const fn cluster_only(mut self, why: &'static str) -> Self {
         self.spec.nodes = NodeOverride::Never(why);
@@ -315,6 +321,7 @@ const fn new_spec(
         aka: &[],
         nodes: NodeOverride::Override,
         off: None,
+        is_public: false,
         form,
     }
 }

@@ -77,7 +77,10 @@ impl Checker {
     }
 
     pub(crate) fn report(&self, mistake: RecipeError) -> Reported {
-        self.mistakes.borrow_mut().push(mistake);
+        let mut mistakes = self.mistakes.borrow_mut();
+        if !mistakes.contains(&mistake) {
+            mistakes.push(mistake);
+        }
         Reported(())
     }
 

@@ -16,12 +16,16 @@ use toml::de::{DeTable, DeValue};
 pub(crate) type TableEntries<'a> = Vec<(Spanned<String>, &'a Spanned<DeValue<'a>>)>;
 
 /// A TOML table paired with the definition of its section.
+#[derive(Clone)]
 pub(crate) struct Table<'a> {
     checker: &'a Checker,
     /// The root section, used to suggest where a misplaced key belongs.
     language: &'static Section,
     section: &'static Section,
     entries: Option<&'a DeTable<'a>>,
+    document: &'a DeTable<'a>,
+    /// The cluster's section, if this one inherits from it.
+    parent: Option<Parent<'a>>,
     span: Range<usize>,
     /// Whether this is a repeated section or is nested in one. Other files cannot add to those.
     repeated: bool,
@@ -29,6 +33,13 @@ pub(crate) struct Table<'a> {
     meant: Vec<&'static str>,
     /// Hint for disabling the section, if a key elsewhere does that.
     off: Option<&'static str>,
+}
+
+#[derive(Clone, Copy)]
+struct Parent<'a> {
+    section: &'static Section,
+    entries: Option<&'a DeTable<'a>>,
+    validity: Result<(), Reported>,
 }
 
 /// Key names that users may try in order to enable or disable a section.
@@ -46,12 +57,46 @@ impl<'a> Table<'a> {
             language,
             section: language,
             entries,
+            document: document.get_ref(),
+            parent: None,
             span: 0..0,
             repeated: false,
             meant: Vec::new(),
             off: None,
         }
         .report_unknown_keys()
+    }
+
+    /// Returns a node's section in which each omitted key has the value in the cluster's section. `cluster` is
+    /// the result of reading that one. An error in an inherited value is the same as there, and so reported once.
+    pub(crate) fn with_parent<T>(&self, cluster: Result<T, Reported>) -> Self {
+        let parent = self.section.overrides.map(|section| Parent {
+            section,
+            entries: (section.name.split('.')).try_fold(self.document, |table, name| {
+                table.get(name)?.get_ref().as_table()
+            }),
+            validity: cluster.map(drop),
+        });
+        Self {
+            parent,
+            ..self.clone()
+        }
+    }
+
+    /// Fails if the inherited section has an error. Checks that compare several keys would only repeat it.
+    pub(crate) fn require_valid_parent(&self) -> Result<(), Reported> {
+        self.parent.map_or(Ok(()), |parent| parent.validity)
+    }
+
+    /// Returns the cluster's value, if this section inherits it.
+    fn inherited_value(&self, key: &KeySpec) -> Option<&'a Spanned<DeValue<'a>>> {
+        let parent = self.parent.filter(|_| self.raw_value(key).is_none())?;
+        self.section.key(key.name)?;
+        parent.entries?.get(key.name)
+    }
+
+    fn effective_value(&self, key: &KeySpec) -> Option<&'a Spanned<DeValue<'a>>> {
+        self.raw_value(key).or_else(|| self.inherited_value(key))
     }
 
     /// Reports unknown keys and returns the table.
@@ -77,6 +122,8 @@ impl<'a> Table<'a> {
             language: self.language,
             section,
             entries,
+            document: self.document,
+            parent: None,
             span,
             repeated: self.repeated,
             meant: Vec::new(),
@@ -161,7 +208,8 @@ impl<'a> Table<'a> {
 
     /// Like `key_path`, but takes a key spec.
     pub(crate) fn path_of(&self, key: &KeySpec) -> String {
-        match self.section.name {
+        let parent = self.parent.filter(|_| self.inherited_value(key).is_some());
+        match parent.map_or(self.section, |parent| parent.section).name {
             "" => key.name.to_owned(),
             section => format!("{section}.{}", key.name),
         }
@@ -172,7 +220,7 @@ impl<'a> Table<'a> {
         entries.get(key.name)
     }
 
-    /// Returns the span of a key's value, if the key is set.
+    /// Returns the span of a key's value, if this section itself sets the key.
     pub(crate) fn span_of(&self, key: &'static dyn KeyDeclaration) -> Option<Range<usize>> {
         self.raw_value(key.spec()).map(Spanned::span)
     }
@@ -227,9 +275,9 @@ impl<'a> Table<'a> {
         at.report_wrong_type(expected, value)
     }
 
-    /// Returns a key's value, if the key is set.
+    /// Returns a key's value, if the key is set or inherited.
     pub(crate) fn get_optional<T, A>(&self, key: &'static Key<T, A>) -> OptionalValue<T> {
-        match self.raw_value(&key.spec) {
+        match self.effective_value(&key.spec) {
             None => Ok(None),
             Some(value) => Ok(Some(Located::explicit(
                 self.read_value(key, value)?,
@@ -284,8 +332,26 @@ impl<'a> Table<'a> {
         key: &'static Key<T, DefaultPerWord<W>>,
         word: W,
     ) -> Result<Located<T>, Reported> {
-        let value = DeValue::parse((key.default.0)(word))
-            .map_err(|_| self.report_missing_key(&key.spec))?;
+        self.read_current_default(key, (key.default.0)(word))
+    }
+
+    /// Returns a key's default, whatever the lock pins.
+    pub(crate) fn current_default<T>(
+        &self,
+        key: &'static Key<T, Required>,
+    ) -> Result<Located<T>, Reported> {
+        match key.spec.absent {
+            DefaultSpec::Default(text) => self.read_current_default(key, text),
+            _ => Err(self.report_missing_key(&key.spec)),
+        }
+    }
+
+    fn read_current_default<T, A>(
+        &self,
+        key: &'static Key<T, A>,
+        text: &str,
+    ) -> Result<Located<T>, Reported> {
+        let value = DeValue::parse(text).map_err(|_| self.report_missing_key(&key.spec))?;
         Ok(Located::by_default(
             self.read_value(key, &value)?,
             self.span(),
@@ -375,8 +441,12 @@ impl<'a> Table<'a> {
             "" => "in this recipe".to_owned(),
             section => format!("in this [{section}]"),
         };
+        let help = match self.parent {
+            Some(parent) => format!("there is no [{}] to inherit it from", parent.section.name),
+            None => example,
+        };
         let missing = error_at(self.span(), message).label(label);
-        self.checker.report(missing.help(example))
+        self.checker.report(missing.help(help))
     }
 
     /// Returns a subsection, which is empty if it is optional and omitted.

@@ -1,10 +1,10 @@
 //! Keys that downloads, programs and container images have in common.
 
-pub(crate) use super::file::NODES;
-
-use crate::checker::{Key, Optional};
+use super::file::declare_nodes;
+use crate::checker::{Key, Located, Optional};
 use crate::language::TextForm;
 use crate::values::ArtifactName;
+use imgbuild_base::NodeName;
 
 pub(super) static NAME_FORM: TextForm = TextForm {
     what: "name",
@@ -18,4 +18,7 @@ pub(crate) static NAME: Key<ArtifactName, Optional> = Key::optional(
     &NAME_FORM,
     "the name of its first file",
     "Its name, used in messages, its layer's name, the SBOM and `imgbuild lock --update`.",
-);
+)
+.public();
+
+pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = declare_nodes().public();

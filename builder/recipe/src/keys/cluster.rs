@@ -24,7 +24,8 @@ pub(crate) static NAME: Key<ClusterName, Required> = Key::required(
     &HOST,
     "Names the cluster and its secret; keys, machine ids and volume ids derive from it.",
 )
-.cluster_only("all nodes are members of the same cluster");
+.cluster_only("all nodes are members of the same cluster")
+.public();
 
 pub(crate) static TOKEN: Key<ClusterToken, Optional> = Key::optional(
     "token",
@@ -41,7 +42,7 @@ pub(crate) static ETCD: Key<bool, Required> = Key::default(
     "Whether the nodes form an etcd cluster. With `false`, they run only the services that the recipe \
      adds, and are built, deployed and renewed in the same way.",
 )
-.cluster_only("a node that only uses the cluster has `member = false`");
+.cluster_only("a node that only uses the cluster has `member = false`").public();
 
 pub(crate) static TAKEOVER: Key<bool, Required> = Key::default(
     "takeover",
@@ -59,4 +60,4 @@ pub(crate) static EDITION: Key<u8, Required> = Key::default(
     "Set it to 2 if a build asks for that: it confirms that you have checked the templates and files of a \
      recipe from before imgbuild 0.2.0.",
 )
-.cluster_only("it applies to the whole recipe");
+.cluster_only("it applies to the whole recipe").public();

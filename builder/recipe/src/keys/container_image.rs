@@ -27,7 +27,7 @@ pub(crate) static NAME: Key<ImageName, Required> = Key::required(
     "Its name on the nodes. Without `source` or `program`, `imgbuild lock` looks it up in its registry. \
      Append `@sha256:DIGEST` to require a particular digest.",
 )
-.aliases(&["image", "reference", "tag", "url"]);
+.aliases(&["image", "reference", "tag", "url"]).public();
 
 pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "source",
@@ -35,7 +35,8 @@ pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "none",
     "An archive from `podman save` or `docker save`, relative to the recipe's directory.",
 )
-.aliases(&["file", "archive", "src", "from"]);
+.aliases(&["file", "archive", "src", "from"])
+.public();
 
 pub(crate) static PROGRAM: Key<ArtifactName, Optional> = Key::optional(
     "program",
@@ -43,4 +44,4 @@ pub(crate) static PROGRAM: Key<ArtifactName, Optional> = Key::optional(
     "none",
     "The name of a [[program]]. The image then has only its commands, and starts the one with the same \
      name as the image, or else the first in alphabetical order.",
-);
+).public();

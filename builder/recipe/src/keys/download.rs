@@ -41,7 +41,8 @@ pub(crate) static URL: Key<DownloadUrl, Required> = Key::required(
     "Its URL. Placeholders: `{version}`; `{arch}` (amd64, arm64, armhf); `{goarch}` (amd64, arm64, \
      arm); `{machine}` (x86_64, aarch64, armv7l). At most 2 GiB, packed or unpacked.",
 )
-.aliases(&["source", "src", "uri", "from", "address"]);
+.aliases(&["source", "src", "uri", "from", "address"])
+.public();
 
 static VERSION_FORM: TextForm = TextForm {
     what: "version",
@@ -55,7 +56,8 @@ pub(crate) static VERSION: Key<UrlWord, Optional> = Key::optional(
     &VERSION_FORM,
     "none",
     "The value of `{version}`, and the version in the SBOM.",
-);
+)
+.public();
 
 static ARCH_NAMES: MapSection = MapSection {
     doc: "Architecture names.",
@@ -79,7 +81,8 @@ pub(crate) static ARCH: Key<Vec<LocatedPair<Arch, ArchWord>>, Optional> = Key::o
     "Debian's names",
     "Custom values for `{arch}`, such as `{ amd64 = \"x64\", armhf = \"armv7\" }`. A value may be \
      empty.",
-);
+)
+.public();
 
 static SHA256_FORM: TextForm = TextForm {
     what: "SHA-256",
@@ -103,7 +106,7 @@ pub(crate) static PATH: Key<FilePath, Optional> = Key::optional(
     "The path of a single file on the node. If the URL ends with .gz, .xz, .zst or .bz2 and the path \
      does not, the file is decompressed.",
 )
-.aliases(&["dest", "destination", "target", "to"]);
+.aliases(&["dest", "destination", "target", "to"]).public();
 
 static MEMBERS: MapSection = MapSection {
     doc: "Members of an archive, and their paths on the node.",
@@ -129,7 +132,7 @@ pub(crate) static EXTRACT: Key<Vec<LocatedPair<MemberName, Destination>>, Option
      archive. Names may contain the placeholders of `url`. A path that ends with `/` is the directory \
      to put a file into.",
 )
-.aliases(&["unpack", "files", "members", "unarchive"]);
+.aliases(&["unpack", "files", "members", "unarchive"]).public();
 
 pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "mode",
@@ -137,7 +140,8 @@ pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "0755 for programs and scripts, otherwise 0644",
     "The permissions of all its files, in octal.",
 )
-.aliases(&["permissions", "chmod"]);
+.aliases(&["permissions", "chmod"])
+.public();
 
 /// An absolute path on the node, which may end with a slash.
 #[derive(Clone, Debug)]

@@ -101,14 +101,18 @@ pub(crate) static LINK: Key<LinkTarget, Optional> = Key::optional(
 )
 .aliases(&["symlink", "link_to"]);
 
-pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
-    "nodes",
-    &ListOf(&HOST),
-    "all nodes",
-    "The nodes to install it on.",
-)
-.cluster_only("a node's own section applies to that node")
-.aliases(&["node", "hosts", "only"]);
+pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = declare_nodes();
+
+pub(super) const fn declare_nodes() -> Key<Vec<Located<NodeName>>, Optional> {
+    Key::optional(
+        "nodes",
+        const { &ListOf(&HOST) },
+        "all nodes",
+        "The nodes to install it on.",
+    )
+    .cluster_only("a node's own section applies to that node")
+    .aliases(&["node", "hosts", "only"])
+}
 
 pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     "mode",

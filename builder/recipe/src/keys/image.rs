@@ -62,7 +62,7 @@ pub(crate) static NODE_IMAGE: Section = Section {
 
 pub(crate) static BOARD: Key<Board, Required> =
     Key::required("board", &OneOf::NEW, "The machine type. Nodes may differ, but at least one must have the `board` and `arch` of `[image]`.")
-        .aliases(&["machine", "platform", "target"]);
+        .aliases(&["machine", "platform", "target"]).public();
 
 pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::dependent_default(
     "arch",
@@ -74,7 +74,8 @@ pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::dependent_defaul
     "The machine's architecture, as Debian names it.",
 )
 .node_default("the cluster's, or the board's default if the node sets `board`")
-.aliases(&["architecture", "cpu"]);
+.aliases(&["architecture", "cpu"])
+.public();
 
 pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
     "hardware",
@@ -85,7 +86,8 @@ pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
 .cluster_only(
     "all `vm` nodes share their drivers, and `physical` images also run in virtual machines",
 )
-.aliases(&["bare_metal", "baremetal", "metal"]);
+.aliases(&["bare_metal", "baremetal", "metal"])
+.public();
 
 pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optional(
     "microcode",
@@ -94,7 +96,7 @@ pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optio
     "The processor microcode updates to load at boot. Only for amd64 with `hardware = \"physical\"`.",
 )
 .cluster_only("all amd64 nodes share the initramfs, and each loads only the update for its processor")
-.aliases(&["ucode"]);
+.aliases(&["ucode"]).public();
 
 pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::dependent_default(
     "firmware",
@@ -107,7 +109,7 @@ pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::dependent
      and BIOS. `uefi` omits GRUB, which saves about 130 KiB. A Raspberry Pi always uses its own \
      firmware. With `secure_boot = \"own\"` it is `uefi`.",
 )
-.aliases(&["bios", "boot", "bootloader"]);
+.aliases(&["bios", "boot", "bootloader"]).public();
 
 const ONE_SIGNER: &str = "nodes share their kernel and layers, which are signed with one key";
 
@@ -118,7 +120,8 @@ pub(crate) static SECURE_BOOT: Key<SecureBootKind, Required> = Key::default(
     "The keys that sign the system for Secure Boot.",
 )
 .cluster_only(ONE_SIGNER)
-.aliases(&["secureboot", "verified_boot", "verity"]);
+.aliases(&["secureboot", "verified_boot", "verity"])
+.public();
 
 pub(crate) static BOOT_CERT: Key<UserFilePath, Optional> = Key::optional(
     "boot_cert",
@@ -144,12 +147,14 @@ pub(crate) static ENCRYPT: Key<Encryption, Required> = Key::default(
     "\"no\"",
     "Whether /var and the node's own keys are encrypted, starting with the first boot.",
 )
-.aliases(&["encryption", "encrypted", "luks", "tpm"]);
+.aliases(&["encryption", "encrypted", "luks", "tpm"])
+.public();
 
 pub(crate) static SUITE: Key<Suite, Required> =
     Key::default("suite", &OneOf::NEW, "\"trixie\"", "Debian's suite.")
         .cluster_only("all packages are resolved together, from one Debian release")
-        .aliases(&["release", "distribution", "codename"]);
+        .aliases(&["release", "distribution", "codename"])
+        .public();
 
 pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord<Board>> =
     Key::dependent_default(
@@ -162,7 +167,8 @@ pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord
         "Components of Debian's archive to take packages from. A Raspberry Pi's firmware is in \
      `non-free-firmware`, which `hardware = \"physical\"` also adds to the default.",
     )
-    .cluster_only("all nodes' packages are resolved from the same archive");
+    .cluster_only("all nodes' packages are resolved from the same archive")
+    .public();
 
 pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::default(
     "packages",
@@ -171,7 +177,8 @@ pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::d
     "Additional Debian packages for all nodes, with their dependencies. `NAME=VERSION` chooses a \
      version, as with apt; it may end in `*`.",
 )
-.extended_by("node.packages");
+.extended_by("node.packages")
+.public();
 
 pub(crate) static ESSENTIAL: Key<bool, Required> = Key::default(
     "essential",
@@ -182,7 +189,7 @@ pub(crate) static ESSENTIAL: Key<bool, Required> = Key::default(
      them without declaring it. Omit them for a smaller image that runs only etcd. A node with \
      additional packages always has them.",
 )
-.aliases(&["minimal", "essentials"]);
+.aliases(&["minimal", "essentials"]).public();
 
 pub(crate) static DOCS: Key<bool, Required> = Key::default(
     "docs",
@@ -190,7 +197,8 @@ pub(crate) static DOCS: Key<bool, Required> = Key::default(
     "false",
     "Whether to include manual pages and other documentation. Copyright files are always included.",
 )
-.aliases(&["doc", "documentation", "man", "manpages"]);
+.aliases(&["doc", "documentation", "man", "manpages"])
+.public();
 
 pub(crate) static KERNEL: Key<KernelPackage, DefaultPerWord<Board>> = Key::dependent_default(
     "kernel",
@@ -203,7 +211,7 @@ pub(crate) static KERNEL: Key<KernelPackage, DefaultPerWord<Board>> = Key::depen
      package, such as \"linux-image-rt-amd64\". A kernel from trixie-backports also needs a [[package]] \
      section with its name and `suite`.",
 )
-.aliases(&["linux", "kernel_package"]);
+.aliases(&["linux", "kernel_package"]).public();
 
 pub(crate) static KERNEL_MODULES: Key<ModuleSet, Required> = Key::default(
     "kernel_modules",
@@ -212,7 +220,8 @@ pub(crate) static KERNEL_MODULES: Key<ModuleSet, Required> = Key::default(
     "Which kernel modules to include in the images.",
 )
 .cluster_only("all nodes share them; `node.kernel.modules` selects which to load")
-.aliases(&["drivers", "modules", "all_modules"]);
+.aliases(&["drivers", "modules", "all_modules"])
+.public();
 
 pub(crate) static DEBCONF: Key<Vec<LocatedPair<DebconfQuestion, DebconfAnswer>>, Optional> =
     Key::optional(
@@ -227,7 +236,8 @@ pub(crate) static DEBCONF: Key<Vec<LocatedPair<DebconfQuestion, DebconfAnswer>>,
         "Answers to debconf questions.",
     )
     .node_default("the cluster's, which the node's answers override")
-    .aliases(&["preseed", "answers"]);
+    .aliases(&["preseed", "answers"])
+    .public();
 
 pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
     "timezone",
@@ -236,7 +246,8 @@ pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
     "The time zone of logs, timers and programs, by its name in tzdata, which is then installed. \
      Certificates and etcd do not depend on it.",
 )
-.aliases(&["time_zone", "tz", "localtime"]);
+.aliases(&["time_zone", "tz", "localtime"])
+.public();
 
 pub(crate) static DISPOSABLE: Key<Vec<Located<PathPattern>>, Required> = Key::default(
     "disposable",
@@ -256,7 +267,7 @@ pub(crate) static CONFIG_TXT: Key<Vec<Located<ConfigLine>>, Required> = Key::def
      from Debian's package raspi-firmware (`hifiberry-dac`, `pi4-spidev`), or the file NAME.dtbo next \
      to the recipe. `imgbuild deploy` cannot change these lines on a running node.",
 )
-.aliases(&["config.txt", "configtxt", "configtxtappend", "firmware_config", "dtoverlay"]);
+.aliases(&["config.txt", "configtxt", "configtxtappend", "firmware_config", "dtoverlay"]).public();
 
 pub(crate) static MIRRORS: Key<Vec<Located<MirrorUrl>>, Required> = Key::default(
     "mirrors",
@@ -283,7 +294,7 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::dependen
      start with it, and gets a warning if etcd could fill it.",
 )
 .node_default(SAME_BOARD)
-.aliases(&["disk_size", "disk"]);
+.aliases(&["disk_size", "disk"]).public();
 
 pub(crate) static BOOT_RESERVE: Key<BootReserveText, Required> = Key::default(
     "boot_reserve",
@@ -294,7 +305,7 @@ pub(crate) static BOOT_RESERVE: Key<BootReserveText, Required> = Key::default(
      512 MiB more on a `vm` without `size`, whose image grows by as much. With either word, a `vm` node \
      grows the partition to an eighth of a large disk on first boot.",
 )
-.node_default(SAME_BOARD);
+.node_default(SAME_BOARD).public();
 
 pub(crate) static ZSTD_LEVEL: Key<u8, Required> = Key::default(
     "zstd_level",
@@ -303,7 +314,8 @@ pub(crate) static ZSTD_LEVEL: Key<u8, Required> = Key::default(
     "Compression level of the layers. Levels above 9 take much longer and save very little.",
 )
 .cluster_only("it applies to the layers that nodes share")
-.aliases(&["compression", "compression_level"]);
+.aliases(&["compression", "compression_level"])
+.public();
 
 pub(crate) static FORMATS: Key<Vec<Located<ImageFormat>>, Required> = Key::default(
     "formats",

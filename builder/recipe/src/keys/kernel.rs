@@ -34,7 +34,8 @@ pub(crate) static ARGS: Key<Vec<Located<KernelArg>>, Required> = Key::default(
     "command_line",
     "append",
     "parameters",
-]);
+])
+.public();
 
 pub(crate) static MODULES: Key<Vec<Located<ModuleName>>, Required> = Key::default(
     "modules",

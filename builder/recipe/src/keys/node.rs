@@ -57,7 +57,8 @@ pub(crate) static NAME: Key<NodeName, Required> = Key::required(
     "name",
     &HOST,
     "The node's name, used for the etcd member and the image files. Its keys are derived from it.",
-);
+)
+.public();
 
 pub(crate) static INSTALL_DISK: Key<DiskId, Optional> = Key::optional(
     "install_disk",
@@ -92,7 +93,7 @@ pub(crate) static MEMBER: Key<bool, Optional> = Key::optional(
     "Whether the node is a member of the etcd cluster. With `false`, it only uses the cluster: it has \
      etcdctl, which queries all members, and a client certificate.",
 )
-.aliases(&["is_member", "role", "type", "kind"]);
+.aliases(&["is_member", "role", "type", "kind"]).public();
 
 pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::optional(
     "include",
@@ -154,7 +155,7 @@ pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::d
     "[]",
     "Extra Debian packages for this node, in addition to `image.packages`. Such a node has its own base \
      layer. `NAME=VERSION` replaces the cluster's choice of version.",
-);
+).public();
 
 pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "checks",

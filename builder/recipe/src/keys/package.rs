@@ -31,7 +31,9 @@ const KEYS: &[&KeySpec] = &[
 ];
 
 pub(crate) static NAME: Key<PackageName, Required> =
-    Key::required("name", &PACKAGE_FORM, "The package.").aliases(&["package", "id"]);
+    Key::required("name", &PACKAGE_FORM, "The package.")
+        .aliases(&["package", "id"])
+        .public();
 
 pub(crate) static SOURCE: Key<DebPath, Optional> = Key::optional(
     "source",
@@ -40,7 +42,7 @@ pub(crate) static SOURCE: Key<DebPath, Optional> = Key::optional(
     "A local .deb file to install it from, relative to the recipe's directory. `lock` pins its hash and \
      takes its dependencies from Debian.",
 )
-.aliases(&["src", "file", "deb", "path", "packagedirectories"]);
+.aliases(&["src", "file", "deb", "path", "packagedirectories"]).public();
 
 pub(crate) static REPOSITORY: Key<RepositoryName, Optional> = Key::optional(
     "repository",
@@ -48,7 +50,8 @@ pub(crate) static REPOSITORY: Key<RepositoryName, Optional> = Key::optional(
     "Debian, if it has the package",
     "The `[[repository]]` to install it from, even if Debian has it, too.",
 )
-.aliases(&["repo", "origin", "pin"]);
+.aliases(&["repo", "origin", "pin"])
+.public();
 
 pub(crate) static SCRIPT: Key<Script, Optional> = Key::optional(
     "script",
@@ -57,7 +60,8 @@ pub(crate) static SCRIPT: Key<Script, Optional> = Key::optional(
     "What to do with the package's maintainer scripts. `lock` lists scripts that cannot be \
      interpreted.",
 )
-.aliases(&["scripts", "postinst", "maintainer_script"]);
+.aliases(&["scripts", "postinst", "maintainer_script"])
+.public();
 
 pub(crate) static SUITE: Key<PackageSuite, Optional> = Key::optional(
     "suite",
@@ -66,4 +70,4 @@ pub(crate) static SUITE: Key<PackageSuite, Optional> = Key::optional(
     "The suite to install it from. Its dependencies come from there only if no other suite satisfies \
      them.",
 )
-.aliases(&["release", "from"]);
+.aliases(&["release", "from"]).public();

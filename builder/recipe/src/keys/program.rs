@@ -51,7 +51,7 @@ pub(crate) static GO: Key<GoSource, Required> = Key::required(
     "A module or package with a version, as for `go install`, or a directory with a go.mod, relative to \
      the recipe. `imgbuild lock` resolves a commit, a branch or `latest` to a version.",
 )
-.aliases(&["source", "src", "module", "package", "url", "golang", "dir"]);
+.aliases(&["source", "src", "module", "package", "url", "golang", "dir"]).public();
 
 static COMMAND_FORM: TextForm = TextForm {
     what: "directory of a main package",
@@ -74,7 +74,8 @@ pub(crate) static COMMANDS: Key<Vec<Located<CommandPath>>, Required> = Key::defa
     "subpackages",
     "binaries",
     "main",
-]);
+])
+.public();
 
 static TAG_FORM: TextForm = TextForm {
     what: "build tag",
@@ -89,7 +90,8 @@ pub(crate) static TAGS: Key<Vec<Located<BuildTag>>, Required> = Key::default(
     "[]",
     "Build tags, as for `go build -tags`.",
 )
-.aliases(&["tag", "build_tags"]);
+.aliases(&["tag", "build_tags"])
+.public();
 
 static VARIABLES: MapSection = MapSection {
     doc: "Variables and their values.",
@@ -114,7 +116,7 @@ pub(crate) static SET: Key<Vec<LocatedPair<LinkerVariable, LinkerValue>>, Option
     "String variables to set, as with `-ldflags -X`: `{ \"main.version\" = \"1.2.0\" }`. The values are \
      part of releases.",
 )
-.aliases(&["ldflags", "variables", "vars", "define"]);
+.aliases(&["ldflags", "variables", "vars", "define"]).public();
 
 static REPLACEMENTS: MapSection = MapSection {
     doc: "Modules and their versions.",
@@ -140,7 +142,8 @@ pub(crate) static REPLACE: Key<Vec<LocatedPair<ModulePattern, ModuleVersion>>, O
         "Versions for the modules that a published go.mod replaces with directories: \
      `{ \"k8s.io/*\" = \"v0.37.3\" }`. The most specific pattern applies.",
     )
-    .aliases(&["replaces", "replacements"]);
+    .aliases(&["replaces", "replacements"])
+    .public();
 
 static RELEASE_FORM: TextForm = TextForm {
     what: "Go version",
@@ -155,7 +158,8 @@ pub(crate) static TOOLCHAIN: Key<GoRelease, Optional> = Key::optional(
     "imgbuild's default when the program is locked, or a newer one that go.mod requires",
     "The version of Go that compiles it.",
 )
-.aliases(&["go_version", "compiler"]);
+.aliases(&["go_version", "compiler"])
+.public();
 
 pub(crate) static BIN_DIR: Key<AbsolutePath, Required> = Key::default(
     "bin_dir",
@@ -163,4 +167,5 @@ pub(crate) static BIN_DIR: Key<AbsolutePath, Required> = Key::default(
     "\"/usr/local/bin\"",
     "The directory of its binaries on the node.",
 )
-.aliases(&["path", "dest", "destination", "prefix", "install"]);
+.aliases(&["path", "dest", "destination", "prefix", "install"])
+.public();

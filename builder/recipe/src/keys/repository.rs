@@ -26,14 +26,16 @@ pub(crate) static NAME: Key<RepositoryName, Required> = Key::required(
     &NAME_FORM,
     "A name of your choice, for `package.repository` and messages.",
 )
-.aliases(&["id", "label", "origin", "filename"]);
+.aliases(&["id", "label", "origin", "filename"])
+.public();
 
 pub(crate) static URL: Key<MirrorUrl, Required> = Key::required(
     "url",
     &SITE,
     "Its URL: `URIs` in a .sources file, or the first word after `deb` and `[...]`.",
 )
-.aliases(&["uri", "uris", "source", "address", "baseurl", "mirror"]);
+.aliases(&["uri", "uris", "source", "address", "baseurl", "mirror"])
+.public();
 
 pub(crate) static SUITE: Key<RepositorySuite, Required> = Key::required(
     "suite",
@@ -41,7 +43,7 @@ pub(crate) static SUITE: Key<RepositorySuite, Required> = Key::required(
     "Its suite: `Suites` in a .sources file, or the word after the URL. `/`, or a directory that ends \
      with `/`, for a repository without suites.",
 )
-.aliases(&["suites", "distribution", "dist", "release", "codename"]);
+.aliases(&["suites", "distribution", "dist", "release", "codename"]).public();
 
 pub(crate) static COMPONENTS: Key<Vec<Located<RepositoryComponent>>, Required> = Key::default(
     "components",
@@ -49,7 +51,8 @@ pub(crate) static COMPONENTS: Key<Vec<Located<RepositoryComponent>>, Required> =
     "[\"main\"]",
     "Its components: `Components` in a .sources file, or the words after the suite.",
 )
-.aliases(&["component", "comps", "sections"]);
+.aliases(&["component", "comps", "sections"])
+.public();
 
 pub(crate) static SIGNED_BY: Key<SigningKeyPath, Required> = Key::required(
     "signed_by",
@@ -66,4 +69,5 @@ pub(crate) static SIGNED_BY: Key<SigningKeyPath, Required> = Key::required(
     "gpg_key",
     "keyid",
     "public_key",
-]);
+])
+.public();

@@ -44,7 +44,8 @@ pub(crate) static KEY: Key<ReleaseKey> = Key::optional(
     "The minisign public key for verifying releases: the second line of its file.",
 )
 .aliases(&["public_key", "minisign", "signed_by"])
-.cluster_only(ONE_RULE);
+.cluster_only(ONE_RULE)
+.public();
 
 pub(crate) static COSIGNERS: Key<Vec<Located<ReleaseKey>>, Required> = Key::default(
     "cosigners",

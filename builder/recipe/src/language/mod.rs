@@ -32,6 +32,8 @@ pub struct KeySpec {
     pub nodes: NodeOverride,
     /// Hint shown when a section that is disabled elsewhere is set to `false`.
     pub off: Option<&'static str>,
+    /// Whether a release publishes the value, because it affects the shared parts.
+    pub is_public: bool,
     pub form: &'static dyn HasShape,
 }
 

@@ -7,71 +7,42 @@ use crate::resolved::{Access, ConsoleAccess, Ssh};
 use crate::values::{PasswordHash, SshKey};
 
 pub(super) fn read(table: &Table<'_>) -> Result<Access, Reported> {
-    read_node(table, Ok(&Access::default()))
-}
-
-/// Reads a node's access settings, falling back to the cluster's.
-pub(super) fn read_node(
-    table: &Table<'_>,
-    cluster: Result<&Access, Reported>,
-) -> Result<Access, Reported> {
-    let keys = table.get_optional(&keys::SSH_KEYS);
-    let word = table.get_optional(&keys::CONSOLE);
+    let keys = table.get_list(&keys::SSH_KEYS);
+    let word = table.get(&keys::CONSOLE);
     let hash = table.get_optional(&keys::ROOT_PASSWORD_HASH);
-    let deploy = table.get_optional(&keys::DEPLOY);
-    let cluster = cluster?;
-    let deploy = deploy?.map_or(cluster.deploy, |found| found.value);
-    let (word, hash) = (word?, hash?);
-    let keys: Vec<SshKey> = match keys? {
-        None => cluster
-            .ssh
-            .iter()
-            .flat_map(|ssh| ssh.keys.clone())
-            .collect(),
-        Some(found) => found.value.into_iter().map(|key| key.value).collect(),
-    };
+    let deploy = table.get(&keys::DEPLOY);
+    table.require_valid_parent()?;
+    let (deploy, word, hash) = (deploy?.value, word?, hash?);
+    let keys: Vec<SshKey> = keys?.into_iter().map(|key| key.value).collect();
     Ok(Access {
         ssh: (deploy || !keys.is_empty()).then_some(Ssh { keys }),
         deploy,
-        console: resolve_console_access(table, word, hash, &cluster.console)?,
+        console: resolve_console_access(table, word, hash)?,
     })
 }
 
 fn resolve_console_access(
     table: &Table<'_>,
-    word: Option<Located<ConsoleKind>>,
+    word: Located<ConsoleKind>,
     hash: Option<Located<PasswordHash>>,
-    cluster: &ConsoleAccess,
 ) -> Result<ConsoleAccess, Reported> {
-    let wanted = match (&word, cluster) {
-        (Some(word), _) => word.value,
-        (None, ConsoleAccess::Log) => ConsoleKind::Log,
-        (None, ConsoleAccess::Shell) => ConsoleKind::Shell,
-        (None, ConsoleAccess::Login { .. }) => ConsoleKind::Login,
-    };
-    match (wanted, hash, cluster) {
-        (ConsoleKind::Login, Some(hash), _) => Ok(ConsoleAccess::Login {
+    match (word.value, hash) {
+        (ConsoleKind::Login, Some(hash)) => Ok(ConsoleAccess::Login {
             root_password: hash.value,
         }),
-        (ConsoleKind::Login, None, ConsoleAccess::Login { root_password }) => {
-            Ok(ConsoleAccess::Login {
-                root_password: root_password.clone(),
-            })
-        }
-        (ConsoleKind::Login, None, _) => {
-            let span = word.map_or(table.span(), |word| word.span);
+        (ConsoleKind::Login, None) => {
             let message = format!(
                 "`{}` is missing: no one would be able to log in",
                 table.key_path(&keys::ROOT_PASSWORD_HASH)
             );
-            Err(table
-                .checker()
-                .report(error_at(span, message).label("needs a password").help(
+            Err(table.checker().report(
+                error_at(word.span, message).label("needs a password").help(
                     "add `root_password_hash = \"...\"` with the output of `mkpasswd` or `openssl \
                      passwd -6`",
-                )))
+                ),
+            ))
         }
-        (_, Some(hash), _) => {
+        (_, Some(hash)) if table.span_of(&keys::ROOT_PASSWORD_HASH).is_some() => {
             let message = format!(
                 "`{}` has no effect: nothing prompts for a password",
                 table.key_path(&keys::ROOT_PASSWORD_HASH)
@@ -83,7 +54,7 @@ fn resolve_console_access(
                 ),
             ))
         }
-        (ConsoleKind::Log, None, _) => Ok(ConsoleAccess::Log),
-        (ConsoleKind::Shell, None, _) => Ok(ConsoleAccess::Shell),
+        (ConsoleKind::Log, _) => Ok(ConsoleAccess::Log),
+        (ConsoleKind::Shell, _) => Ok(ConsoleAccess::Shell),
     }
 }

@@ -10,80 +10,60 @@ use crate::resolved::{Firewall, FirewallRule};
 use crate::values::OpenPort;
 use ipnet::IpNet;
 
-/// The `[firewall]` settings that nodes inherit.
-pub(super) struct ClusterFirewall {
-    enabled: bool,
-    firewall: Firewall,
-}
-
-pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterFirewall, Reported> {
-    let enabled = table.get(&keys::ENABLED);
-    let clients = table
-        .get_optional(&keys::CLIENTS)
-        .and_then(|found| check_optional_networks(table, &keys::CLIENTS, found));
-    let peers = table
-        .get_list(&keys::PEERS)
-        .and_then(|found| check_networks(table, &keys::PEERS, found));
-    let ssh = table
-        .get_list(&keys::SSH)
-        .and_then(|found| check_networks(table, &keys::SSH, found));
-    let open = table.get_list(&keys::OPEN);
-    let containers = table.get(&keys::CONTAINERS);
-    let input = read_rules(table, &keys::INPUT);
-    let forward = read_rules(table, &keys::FORWARD);
-    let enabled = enabled?.value;
-    if !enabled {
-        OFF.check(table)?;
-    }
-    Ok(ClusterFirewall {
-        enabled,
-        firewall: Firewall {
-            // Never a single node's subnet, which it shares with a provider's other customers.
-            clients: clients?.unwrap_or_else(|| subnet.into_iter().copied().collect()),
-            peers: peers?,
-            ssh: ssh?,
-            open: sorted_ports(open?),
-            containers: containers?.value,
-            input: input?.unwrap_or_default(),
-            forward: forward?.unwrap_or_default(),
-        },
-    })
+/// Reads `[firewall]`, also if it is off: nodes may turn it on.
+pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Firewall, Reported> {
+    let rules = [&keys::INPUT, &keys::FORWARD].map(|key| read_rules(table, key));
+    let [input, forward] = rules.map(|rules| rules.map(Option::unwrap_or_default));
+    Ok(read_settings(table, subnet, input, forward)?.1)
 }
 
 pub(super) fn read_node(
     table: &Table<'_>,
-    cluster: Result<&ClusterFirewall, Reported>,
+    cluster: Result<&Firewall, Reported>,
+    subnet: Option<&IpNet>,
 ) -> Result<Option<Firewall>, Reported> {
-    let enabled = table.get_optional(&keys::ENABLED);
-    let clients = table
-        .get_optional(&keys::CLIENTS)
-        .and_then(|found| check_optional_networks(table, &keys::CLIENTS, found));
-    let peers = table
-        .get_optional(&keys::PEERS)
-        .and_then(|found| check_optional_networks(table, &keys::PEERS, found));
-    let ssh = table
-        .get_optional(&keys::SSH)
-        .and_then(|found| check_optional_networks(table, &keys::SSH, found));
-    let open = table.get_optional(&keys::OPEN);
-    let containers = table.get_optional(&keys::CONTAINERS);
-    let input = read_rules(table, &keys::NODE_INPUT);
-    let forward = read_rules(table, &keys::NODE_FORWARD);
-    let cluster = cluster?;
-    let enabled = enabled?.map_or(cluster.enabled, |found| found.value);
-    if !enabled {
+    let read_own = |key, shared: fn(&Firewall) -> &Vec<FirewallRule>| {
+        read_rules(table, key)?.map_or_else(|| cluster.map(shared).cloned(), Ok)
+    };
+    let input = read_own(&keys::NODE_INPUT, |firewall| &firewall.input);
+    let forward = read_own(&keys::NODE_FORWARD, |firewall| &firewall.forward);
+    let (is_enabled, firewall) =
+        read_settings(&table.with_parent(cluster), subnet, input, forward)?;
+    Ok(is_enabled.then_some(firewall))
+}
+
+/// Returns whether the firewall is on, and its settings.
+fn read_settings(
+    table: &Table<'_>,
+    subnet: Option<&IpNet>,
+    input: Result<Vec<FirewallRule>, Reported>,
+    forward: Result<Vec<FirewallRule>, Reported>,
+) -> Result<(bool, Firewall), Reported> {
+    let enabled = table.get(&keys::ENABLED);
+    let clients = table.get_optional(&keys::CLIENTS).and_then(|found| {
+        let check = |found: Located<_>| check_networks(table, &keys::CLIENTS, found.value);
+        found.map(check).transpose()
+    });
+    let [peers, ssh] =
+        [&keys::PEERS, &keys::SSH].map(|key| check_networks(table, key, table.get_list(key)?));
+    let open = table.get_list(&keys::OPEN);
+    let containers = table.get(&keys::CONTAINERS);
+    table.require_valid_parent()?;
+    let is_enabled = enabled?.value;
+    if !is_enabled {
         OFF.check(table)?;
     }
-    let shared = &cluster.firewall;
     let firewall = Firewall {
-        clients: clients?.unwrap_or_else(|| shared.clients.clone()),
-        peers: peers?.unwrap_or_else(|| shared.peers.clone()),
-        ssh: ssh?.unwrap_or_else(|| shared.ssh.clone()),
-        open: open?.map_or_else(|| shared.open.clone(), |found| sorted_ports(found.value)),
-        containers: containers?.map_or(shared.containers, |found| found.value),
-        input: input?.unwrap_or_else(|| shared.input.clone()),
-        forward: forward?.unwrap_or_else(|| shared.forward.clone()),
+        // Never a single node's subnet, which it shares with a provider's other customers.
+        clients: clients?.unwrap_or_else(|| subnet.into_iter().copied().collect()),
+        peers: peers?,
+        ssh: ssh?,
+        open: sorted_ports(open?),
+        containers: containers?.value,
+        input: input?,
+        forward: forward?,
     };
-    Ok(enabled.then_some(firewall))
+    Ok((is_enabled, firewall))
 }
 
 const OFF: DisabledSection = DisabledSection {
@@ -134,16 +114,6 @@ fn read_restriction<T>(
         ));
     }
     Ok(found.value.into_iter().map(|one| one.value).collect())
-}
-
-fn check_optional_networks(
-    table: &Table<'_>,
-    key: &'static dyn KeyDeclaration,
-    found: Option<Located<Vec<Located<Subnet>>>>,
-) -> Result<Option<Vec<IpNet>>, Reported> {
-    found
-        .map(|found| check_networks(table, key, found.value))
-        .transpose()
 }
 
 fn check_networks(

@@ -210,7 +210,8 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
         .and_then(|table| {
             let board = machines.map(|all| all.slowest_board());
             let arch = has_armhf_member.then_some(Arch::Armhf);
-            tuning::TuningDefaults::of(table, board, arch, etcd.as_ref().ok())
+            let is_taking_over = cluster.as_ref().is_ok_and(|cluster| cluster.is_taking_over);
+            tuning::TuningDefaults::of(table, board, arch, etcd.as_ref().ok(), is_taking_over)
         });
     let secrets = root.sections(&keys::SECRET);
     let secrets = secrets.and_then(|tables| secrets::read(&tables));
@@ -218,10 +219,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     let rights = etcd_table.as_ref().map_err(|&reported| reported);
     let rights = rights.and_then(|table| rights::read(table, declared));
     let tuning = match (&etcd_table, &defaults) {
-        (Ok(table), Ok(defaults)) => {
-            let is_taking_over = cluster.as_ref().is_ok_and(|cluster| cluster.is_taking_over);
-            tuning::read(table, defaults, is_taking_over)
-        }
+        (Ok(table), Ok(defaults)) => tuning::read(table, defaults),
         (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
     };
     let image_read = image

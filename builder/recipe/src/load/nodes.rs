@@ -17,7 +17,7 @@ use crate::keys::node as keys;
 use crate::keys::texts::CertificateName;
 use crate::keys::texts::NodeAddress;
 use crate::resolved::{
-    Addressing, ClusterRole, Etcd, MemberSettings, Node, NodeBinaries, RestartHook,
+    Addressing, ClusterRole, Etcd, Firewall, MemberSettings, Node, NodeBinaries, RestartHook,
 };
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
 use imgbuild_base::{HostName, NodeName};
@@ -32,7 +32,7 @@ pub(super) struct InheritedSettings<'a> {
     pub(super) etcd: Result<&'a etcd::EtcdKeys, Reported>,
 
     pub(super) network: Result<&'a ClusterNetwork, Reported>,
-    pub(super) firewall: Result<&'a firewall::ClusterFirewall, Reported>,
+    pub(super) firewall: Result<&'a Firewall, Reported>,
     pub(super) tuning: Result<&'a ClusterTuning, Reported>,
     pub(super) defaults: Result<&'a TuningDefaults, Reported>,
     pub(super) pki: Result<&'a ClusterPki, Reported>,
@@ -177,7 +177,7 @@ fn read_node(
         .and_then(|own| network::read_node(&own, shared.network, context));
     let firewall = table
         .section(&keys::FIREWALL)
-        .and_then(|own| firewall::read_node(&own, shared.firewall));
+        .and_then(|own| firewall::read_node(&own, shared.firewall, shared.context.subnet));
     let identity = claims.identity();
 
     let image = image_table.and_then(|own| image::read_node(own, shared.image));

@@ -138,7 +138,7 @@ impl ClusterSystem {
         let vars = table.get_optional(&keys::VARS);
         let access = table
             .section(&keys::ACCESS)
-            .and_then(|own| access::read_node(&own, borrow_result(&self.access)));
+            .and_then(|own| access::read(&own.with_parent(borrow_result(&self.access))));
 
         let name = table.get(&keys::NAME)?.value;
         let (files, units) = (

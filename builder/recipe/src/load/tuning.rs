@@ -3,6 +3,7 @@
 use super::listeners::{self, NodeIdentity, UrlPatterns};
 use super::options;
 use crate::checker::{Located, Reported, Table, error_at};
+use crate::etcd_options::OptionValue;
 use crate::keys::etcd as keys;
 use crate::keys::texts::ListenSetting;
 use crate::resolved::{AdvertisedUrls, Board, Etcd, Tuning, Warning};
@@ -16,6 +17,7 @@ pub(super) struct TuningDefaults {
     arch: Option<Arch>,
     etcd: options::OptionsVersion,
     plain_local_listener: bool,
+    is_taking_over: bool,
 }
 
 impl TuningDefaults {
@@ -25,11 +27,13 @@ impl TuningDefaults {
         board: Option<Board>,
         arch: Option<Arch>,
         etcd: Option<&Etcd>,
+        is_taking_over: bool,
     ) -> Result<Self, Reported> {
         let heartbeat = table.default_by(&keys::HEARTBEAT_MS, board.unwrap_or(Board::Vm))?;
         Ok(Self {
             heartbeat_ms: heartbeat.value,
             arch,
+            is_taking_over,
             etcd: options::OptionsVersion::of(etcd),
             plain_local_listener: etcd.is_some_and(|etcd| etcd.plain_local_listener),
         })
@@ -54,26 +58,62 @@ pub(super) struct ClusterTuning {
 pub(super) fn read(
     table: &Table<'_>,
     defaults: &TuningDefaults,
-    is_taking_over: bool,
 ) -> Result<ClusterTuning, Reported> {
+    let advertised = listeners::read_patterns(table);
+    let options = options::read(table, defaults.etcd, BTreeMap::new());
+    Ok(ClusterTuning {
+        tuning: read_tuning(table, None, defaults, options)?,
+        advertised: advertised?,
+    })
+}
+
+pub(super) fn read_node(
+    table: &Table<'_>,
+    cluster: Result<&ClusterTuning, Reported>,
+    defaults: &TuningDefaults,
+    node: Result<NodeIdentity<'_>, Reported>,
+) -> Result<(Tuning, AdvertisedUrls), Reported> {
+    let advertised = listeners::read_patterns(table);
+    let inherited = cluster.map(|cluster| &cluster.tuning);
+    let shared = inherited.map(|tuning| tuning.options.clone());
+    let options = options::read(table, defaults.etcd, shared.unwrap_or_default());
+    let options = options.and_then(|all| options::check_inherited(table, defaults.etcd, all));
+    let tuning = read_tuning(table, Some(inherited), defaults, options)?;
+    let patterns = advertised?.with_inherited(&cluster?.advertised);
+    Ok((tuning, patterns.expand(table, node?)?))
+}
+
+/// Listeners, timing and variables are merged with the `cluster`'s. The other keys replace its values.
+fn read_tuning(
+    own: &Table<'_>,
+    cluster: Option<Result<&Tuning, Reported>>,
+    defaults: &TuningDefaults,
+    options: Result<BTreeMap<&'static str, OptionValue>, Reported>,
+) -> Result<Tuning, Reported> {
+    let table = &own.with_parent(cluster.transpose());
+    let cluster = cluster.and_then(Result::ok);
+    let shared = cluster.map(|tuning| &tuning.listeners);
+    let listeners = listeners::read(own, shared, defaults.plain_local_listener);
+    let variables = cluster.map(|tuning| tuning.environment.clone());
+    let environment = options::read_environment(own, variables.unwrap_or_default());
+    let heartbeat_ms = cluster.map_or(defaults.heartbeat_ms, |tuning| tuning.heartbeat_ms);
+    let pace = read_raft_timing(own, cluster, heartbeat_ms);
     let snapshot_count = table.get_optional(&keys::SNAPSHOT_COUNT);
-    let auto_compaction = match table.span_of(&keys::AUTO_COMPACTION) {
+    let auto_compaction = table.get(&keys::AUTO_COMPACTION).map(|found| {
         // The leader compacts for all members.
-        None if is_taking_over => table
-            .get(&keys::AUTO_COMPACTION)
-            .map(|_| AutoCompaction::Off),
-        _ => table.get(&keys::AUTO_COMPACTION).map(|found| found.value),
-    };
+        let is_off = defaults.is_taking_over && !found.written;
+        if is_off {
+            AutoCompaction::Off
+        } else {
+            found.value
+        }
+    });
     let log_level = table.get(&keys::LOG_LEVEL);
     let metrics = table
         .get(&keys::METRICS)
         .and_then(|found| check_metrics(table, found));
-    let pace = read_raft_timing(table, None, defaults.heartbeat_ms);
     let quota = read_quota(table, defaults.arch);
-    let listeners = listeners::read(table, None, defaults.plain_local_listener);
-    let advertised = listeners::read_patterns(table);
-    let options = options::read(table, defaults.etcd, BTreeMap::new());
-    let environment = options::read_environment(table, BTreeMap::new());
+    table.require_valid_parent()?;
     let (heartbeat_ms, election_ms) = pace?;
     let tuning = Tuning {
         heartbeat_ms,
@@ -87,61 +127,8 @@ pub(super) fn read(
         options: options?,
         environment: environment?,
     };
-    let advertised = advertised?;
-    check_metrics_listeners(table, &tuning)?;
-    Ok(ClusterTuning { tuning, advertised })
-}
-
-/// Reads a node's tuning, falling back to the cluster's.
-pub(super) fn read_node(
-    table: &Table<'_>,
-    cluster: Result<&ClusterTuning, Reported>,
-    defaults: &TuningDefaults,
-    node: Result<NodeIdentity<'_>, Reported>,
-) -> Result<(Tuning, AdvertisedUrls), Reported> {
-    let advertised = listeners::read_patterns(table);
-    let inherited = cluster.map(|cluster| &cluster.tuning);
-    let listeners = listeners::read(
-        table,
-        inherited.ok().map(|tuning| &tuning.listeners),
-        defaults.plain_local_listener,
-    );
-    let shared = inherited.map(|tuning| tuning.options.clone());
-    let options = options::read(table, defaults.etcd, shared.unwrap_or_default());
-    let options = options.and_then(|all| options::check_inherited(table, defaults.etcd, all));
-    let variables = inherited.map(|tuning| tuning.environment.clone());
-    let environment = options::read_environment(table, variables.unwrap_or_default());
-    let snapshot_count = table.get_optional(&keys::SNAPSHOT_COUNT);
-    let auto_compaction = table.get_optional(&keys::AUTO_COMPACTION);
-    let log_level = table.get_optional(&keys::LOG_LEVEL);
-    let metrics = table
-        .get_optional(&keys::METRICS)
-        .and_then(|found| found.map(|found| check_metrics(table, found)).transpose());
-    let pace = read_raft_timing(
-        table,
-        inherited.ok(),
-        inherited.map_or(defaults.heartbeat_ms, |tuning| tuning.heartbeat_ms),
-    );
-    let quota = read_quota(table, defaults.arch);
-    let (patterns, cluster) = (&cluster?.advertised, inherited?);
-    let (heartbeat_ms, election_ms) = pace?;
-    let tuning = Tuning {
-        heartbeat_ms,
-        election_ms,
-        snapshot_count: snapshot_count?
-            .map(|found| found.value)
-            .or(cluster.snapshot_count),
-        quota: quota?.or(cluster.quota),
-        auto_compaction: auto_compaction?.map_or(cluster.auto_compaction, |found| found.value),
-        log_level: log_level?.map_or(cluster.log_level, |found| found.value),
-        metrics: metrics?.map_or(cluster.metrics, |listen| listen.0),
-        listeners: listeners?,
-        options: options?,
-        environment: environment?,
-    };
-    check_metrics_listeners(table, &tuning)?;
-    let advertised = advertised?.with_inherited(patterns).expand(table, node?)?;
-    Ok((tuning, advertised))
+    check_metrics_listeners(own, &tuning)?;
+    Ok(tuning)
 }
 
 /// Checks that the `metrics` address does not conflict with another listener.

@@ -125,3 +125,14 @@ fn masking_hides_secrets_and_keeps_the_rest() {
     assert_eq!(shown.matches("\n# content = \"<hidden>\"").count(), 3);
     assert!(load(&shown, "home.toml").is_err());
 }
+
+/// A key that becomes public shows up here, in review.
+#[test]
+fn only_these_keys_are_public() {
+    fn list(section: &'static imgbuild_recipe::language::Section) -> Vec<String> {
+        let own = section.keys().filter(|key| key.spec.is_public);
+        let own = own.map(|key| format!("{}.{}", section.name, key.spec.name));
+        own.chain(section.sections().flat_map(list)).collect()
+    }
+    insta::assert_snapshot!(list(&imgbuild_recipe::RECIPE).join("\n"));
+}

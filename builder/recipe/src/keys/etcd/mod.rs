@@ -75,7 +75,8 @@ pub(crate) static SOURCE: Key<EtcdSourceKind, DefaultPerWord<Arch>> = Key::depen
         Arch::Armhf => "\"build\"",
     }),
     "Where the binaries come from. If any member is armhf, its default applies to all nodes.",
-);
+)
+.public();
 
 pub(crate) static VERSION: Key<EtcdRequirement, Required> = Key::default(
     "version",
@@ -83,7 +84,7 @@ pub(crate) static VERSION: Key<EtcdRequirement, Required> = Key::default(
     "\"3.6\"",
     "A series of etcd, in which the lock pins a release and `lock --all` takes the newest, or one release such as \
      `3.6.18`. Not allowed with `source = \"debian\"`, where the suite determines it.",
-);
+).public();
 
 pub(crate) static BIN_DIR: Key<AbsolutePath, DefaultPerWord<EtcdSourceKind>> =
     Key::dependent_default(
@@ -94,7 +95,8 @@ pub(crate) static BIN_DIR: Key<AbsolutePath, DefaultPerWord<EtcdSourceKind>> =
             EtcdSourceKind::Debian => "\"/usr/bin\"",
         }),
         "Directory of the binaries etcd, etcdctl and etcdutl.",
-    );
+    )
+    .public();
 
 pub(crate) static DATA_DIR: Key<AbsolutePath, Required> = Key::default(
     "data_dir",
@@ -113,7 +115,8 @@ pub(crate) static WAL_DIR: Key<AbsolutePath, Optional> = Key::optional(
 
 pub(crate) static RUN: Key<RunMode, Required> =
     Key::default("run", &OneOf::NEW, "\"service\"", "How etcd is run.")
-        .aliases(&["runtime", "how"]);
+        .aliases(&["runtime", "how"])
+        .public();
 
 pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<RunMode>> = Key::dependent_default(
     "config",

@@ -64,22 +64,47 @@ pub(super) fn read_subnet(table: &Table<'_>) -> Result<Option<IpNet>, Reported> 
         .transpose()
 }
 
-pub(super) fn read(
-    table: &Table<'_>,
-    context: NetworkContext<'_>,
-) -> Result<ClusterNetwork, Reported> {
-    let interface = table.get_optional(&keys::INTERFACE);
+/// Reads the keys that a node's value simply replaces. The callers set the other fields.
+fn read_plain_keys(table: &Table<'_>) -> Result<Network, Reported> {
     let vlan = table.get_optional(&link::VLAN);
     let mtu = table.get_optional(&link::MTU);
-    let mode = table.get(&keys::MODE);
-    let gateway = table.get_optional(&keys::GATEWAY);
-    let routed = table.get_optional(&keys::ROUTED);
     let accept_ra = table.get_optional(&keys::ACCEPT_RA);
     let dns = table.get_list(&keys::DNS);
     let search = table.get_list(&keys::SEARCH);
     let ntp = table.get_list(&keys::NTP);
     let domain = table.get_optional(&keys::DOMAIN);
     let hosts = table.get_list(&keys::HOSTS);
+    Ok(Network {
+        vlan: vlan?.map(|found| found.value),
+        mtu: mtu?.map(|found| found.value),
+        accept_ra: accept_ra?.map(|found| found.value),
+        dns: to_addresses(dns?),
+        search: strip_locations(search?),
+        ntp: strip_locations(ntp?),
+        domain: domain?.map(|found| found.value),
+        hosts: strip_locations(hosts?),
+        interface: main_interface(table, None, None)?,
+        addressing: Addressing::Dhcp,
+        neighbours: Neighbours::Recognized,
+        mac: None,
+        addresses: Vec::new(),
+        routes: Vec::new(),
+        cards: BTreeMap::new(),
+        bundles: Vec::new(),
+        extra: Vec::new(),
+        wifi: None,
+    })
+}
+
+pub(super) fn read(
+    table: &Table<'_>,
+    context: NetworkContext<'_>,
+) -> Result<ClusterNetwork, Reported> {
+    let interface = table.get_optional(&keys::INTERFACE);
+    let plain = read_plain_keys(table);
+    let mode = table.get(&keys::MODE);
+    let gateway = table.get_optional(&keys::GATEWAY);
+    let routed = table.get_optional(&keys::ROUTED);
     let routes = table
         .sections(&keys::ROUTE)
         .and_then(|all| route::read(&all, context.subnet));
@@ -89,7 +114,7 @@ pub(super) fn read(
         .and_then(|all| extra::read(&all));
     let wifi = table
         .section(&keys::WIFI)
-        .and_then(|wifi| wifi::read(&wifi, context.board));
+        .and_then(|wifi| wifi::read(&wifi, None, context.board));
 
     let neighbours = match routed?.map(|found| found.value) {
         None => Neighbours::Recognized,
@@ -107,23 +132,13 @@ pub(super) fn read(
     let interface = main_interface(table, interface?, wifi.as_ref())?;
     let network = Network {
         interface,
-        mac: None,
-        vlan: vlan?.map(|found| found.value),
-        mtu: mtu?.map(|found| found.value),
         addressing: addressing?,
-        addresses: Vec::new(),
-        accept_ra: accept_ra?.map(|found| found.value),
         neighbours,
-        dns: to_addresses(dns?),
-        search: strip_locations(search?),
-        ntp: strip_locations(ntp?),
-        domain: domain?.map(|found| found.value),
-        hosts: strip_locations(hosts?),
         routes: routes?,
-        cards: BTreeMap::new(),
         bundles: bundles?.with_inherited(&[]),
         extra: extra?,
         wifi,
+        ..plain?
     };
     extra::check_interfaces(table, &network)?;
     bundle::check(table, &network)?;
@@ -138,11 +153,9 @@ pub(super) fn read_node(
 ) -> Result<NodeNetwork, Reported> {
     let interface = table.get_optional(&keys::INTERFACE);
     let mac = table.get_optional(&link::MAC);
-    let vlan = table.get_optional(&link::VLAN);
-    let mtu = table.get_optional(&link::MTU);
+    let plain = read_plain_keys(&table.with_parent(cluster));
     let mode = table.get_optional(&keys::MODE);
     let gateway = table.get_optional(&keys::GATEWAY);
-    let accept_ra = table.get_optional(&keys::ACCEPT_RA);
     let addresses_given = table
         .get_list(&link::ADDRESSES)
         .and_then(|found| extra::check_own_addresses(table, found, context.subnet));
@@ -150,11 +163,6 @@ pub(super) fn read_node(
     let routes = table
         .sections(&keys::NODE_ROUTE)
         .and_then(|all| route::read(&all, context.subnet));
-    let dns = table.get_optional(&keys::DNS);
-    let search = table.get_optional(&keys::SEARCH);
-    let ntp = table.get_optional(&keys::NTP);
-    let domain = table.get_optional(&keys::DOMAIN);
-    let hosts = table.get_optional(&keys::HOSTS);
     let bundles = bundle::BundleSections::read(table, &keys::NODE_BOND, &keys::NODE_BRIDGE);
     let extra_given = table.span_of(&keys::NODE_EXTRA).is_some();
     let extra = table
@@ -168,8 +176,7 @@ pub(super) fn read_node(
     let gateway = gateway.and_then(|found| check_gateway(table, found, context.subnet, neighbours));
     let cluster = cluster?;
     let shared = &cluster.network;
-    let wifi =
-        wifi_table.and_then(|own| wifi::read_node(&own, shared.wifi.as_ref(), context.board));
+    let wifi = wifi_table.and_then(|own| wifi::read(&own, shared.wifi.as_ref(), context.board));
     let (gateway, mode) = (gateway?, mode?.map(|found| found.value));
     let addressing = match (shared.addressing, mode) {
         (Addressing::Dhcp, None) => resolve_addressing(table, AddressMode::Dhcp, &gateway),
@@ -194,34 +201,20 @@ pub(super) fn read_node(
     let mut network = Network {
         interface,
         mac: mac.as_ref().map(|found| found.value),
-        vlan: vlan?.map(|found| found.value).or(shared.vlan),
-        mtu: mtu?.map(|found| found.value).or(shared.mtu),
         addressing: addressing?,
         addresses: addresses_given?,
-        accept_ra: accept_ra?.map(|found| found.value).or(shared.accept_ra),
         neighbours,
-        dns: dns?.map_or_else(|| shared.dns.clone(), |found| to_addresses(found.value)),
-        search: search?.map_or_else(
-            || shared.search.clone(),
-            |found| strip_locations(found.value),
-        ),
-        ntp: ntp?.map_or_else(|| shared.ntp.clone(), |found| strip_locations(found.value)),
-        domain: domain?.map_or_else(|| shared.domain.clone(), |found| Some(found.value)),
-        hosts: hosts?.map_or_else(
-            || shared.hosts.clone(),
-            |found| strip_locations(found.value),
-        ),
         routes: match routes? {
             own if routes_given => own,
             _ => shared.routes.clone(),
         },
-        cards: BTreeMap::new(),
         bundles: bundles?.with_inherited(&shared.bundles),
         extra: match extra? {
             own if extra_given => own,
             _ => shared.extra.clone(),
         },
         wifi,
+        ..plain?
     };
     extra::check_interfaces(table, &network)?;
     bundle::check(table, &network)?;

@@ -1,22 +1,32 @@
 //! Reads `[network.wifi]` and `[node.network.wifi]`.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::network;
 use crate::keys::network::wifi as keys;
 use crate::resolved::{Board, Network, PassphraseSource, Wifi};
 use crate::values::MacAddress;
 
-/// Reads the cluster's Wi-Fi settings, if the section is present.
-pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wifi>, Reported> {
-    if !table.is_present() {
-        return Ok(None);
+/// Reads the section, if it is present. A node's inherits from the `cluster`'s settings.
+pub(super) fn read(
+    own: &Table<'_>,
+    cluster: Option<&Wifi>,
+    board: Option<Board>,
+) -> Result<Option<Wifi>, Reported> {
+    if !own.is_present() {
+        return Ok(cluster.cloned());
     }
+    let table = &own.with_parent(Ok(()));
     let board = check_board(table, board);
     let interface = table.get(&keys::INTERFACE);
     let country = table.get(&keys::COUNTRY);
     let ssid = table.get(&keys::SSID);
-    let passphrase = read_passphrase_source(table)
-        .and_then(|given| given.ok_or_else(|| report_missing_passphrase(table)));
+    // Either of the node's two keys replaces both of the cluster's.
+    let passphrase = read_passphrase_source(own).and_then(|given| {
+        let inherited = cluster.map(|cluster| cluster.passphrase.clone());
+        given
+            .or(inherited)
+            .ok_or_else(|| report_missing_passphrase(own))
+    });
     let security = table.get(&keys::SECURITY);
     let hidden = table.get(&keys::HIDDEN);
     board?;
@@ -27,61 +37,6 @@ pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wif
         passphrase: passphrase?,
         security: security?.value,
         hidden: hidden?.value,
-    }))
-}
-
-/// Reads a node's Wi-Fi settings, falling back to the cluster's.
-pub(super) fn read_node(
-    table: &Table<'_>,
-    cluster: Option<&Wifi>,
-    board: Option<Board>,
-) -> Result<Option<Wifi>, Reported> {
-    if !table.is_present() {
-        return Ok(cluster.cloned());
-    }
-    let board = check_board(table, board);
-    let interface = table.get_optional(&keys::INTERFACE);
-    let country = table.get_optional(&keys::COUNTRY);
-    let ssid = table.get_optional(&keys::SSID);
-    let given = read_passphrase_source(table);
-    let security = table.get_optional(&keys::SECURITY);
-    let hidden = table.get_optional(&keys::HIDDEN);
-    board?;
-    let passphrase = given?.or_else(|| cluster.map(|cluster| cluster.passphrase.clone()));
-    let interface = match (interface?, cluster) {
-        (Some(found), _) => found.value,
-        (None, Some(cluster)) => cluster.interface.clone(),
-        (None, None) => table.get(&keys::INTERFACE)?.value,
-    };
-    let needed = |key: &'static dyn KeyDeclaration| {
-        let message = format!("`{}` is missing", table.key_path(key));
-        table.checker().report(
-            error_at(table.span(), message)
-                .label("in this [node.network.wifi]")
-                .help("there is no [network.wifi] to inherit it from"),
-        )
-    };
-    let country = country?.map(|found| found.value);
-    let ssid = ssid?.map(|found| found.value);
-    Ok(Some(Wifi {
-        interface,
-        country: country
-            .or_else(|| cluster.map(|cluster| cluster.country))
-            .ok_or_else(|| needed(&keys::COUNTRY))?,
-        ssid: ssid
-            .or_else(|| cluster.map(|cluster| cluster.ssid.clone()))
-            .ok_or_else(|| needed(&keys::SSID))?,
-        passphrase: passphrase.ok_or_else(|| report_missing_passphrase(table))?,
-        security: match (security?, cluster) {
-            (Some(found), _) => found.value,
-            (None, Some(cluster)) => cluster.security,
-            (None, None) => table.get(&keys::SECURITY)?.value,
-        },
-        hidden: match (hidden?, cluster) {
-            (Some(found), _) => found.value,
-            (None, Some(cluster)) => cluster.hidden,
-            (None, None) => table.get(&keys::HIDDEN)?.value,
-        },
     }))
 }
 

@@ -138,7 +138,11 @@ fn read_authority(
     Ok(PkiAuthority::Own {
         cert: cert.value,
         key: key.map(|key| key.value),
-        successor: derived,
+        // A lock's former default was never this CA's.
+        successor: DerivedAuthority {
+            days: table.current_default(&keys::CA_DAYS)?.value,
+            ..derived
+        },
     })
 }
 
