@@ -1,7 +1,7 @@
 //! Renews the certificates, keys or CA of a running cluster.
 
 use crate::cluster_access::ClusterAccess;
-use crate::deploy::run::{DeployCallbacks, DeployOutcome, change_nodes};
+use crate::deploy::{DeployCallbacks, DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions, require_deployed};
 use crate::new_secret;
 use crate::rollout::RolloutOptions;

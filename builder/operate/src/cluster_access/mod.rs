@@ -15,7 +15,7 @@ use imgbuild_engine::output::ssh_addresses;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
-use key_survey::KeySurvey;
+pub(crate) use key_survey::KeySurvey;
 use std::sync::OnceLock;
 
 pub struct ClusterAccess {

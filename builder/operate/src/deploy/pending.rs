@@ -1,7 +1,7 @@
 //! Keeps `upgrade` and `renew --boot-key`, which install whole systems, from applying an edit that is
 //! waiting for a deploy.
 
-use super::run::create_planner;
+use super::pass::create_planner;
 use super::{DeployOptions, NodePlan};
 use crate::cluster_access::ClusterAccess;
 use crate::node::query_each;

@@ -1,15 +1,11 @@
 //! Installs systems on nodes whose cluster cannot be healthy yet, for [`crate::moving`]. Each still
 //! runs on trial, but is confirmed as soon as the node answers at its new address.
 
+use super::callbacks::DeployCallbacks;
+use super::pass::Pass;
 use super::plan::DeployPlanner;
-use super::rollout::{DeployRollout, NodeDeploy};
-use super::run::{
-    DeployCallbacks, check_data_in_ram, create_planner, describe_plans, identify_deploy,
-};
-use super::{
-    DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, Question, check_versions,
-    clocks, first_users, obstacle, space,
-};
+use super::rollout::NodeDeploy;
+use super::{DeployEffect, DeployOptions, NewGeneration, NodePlan, check_versions, clocks};
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FileRole, NodeError, RemoteNode, query_each};
 use crate::patience::{PollResult, wait_for};
@@ -21,7 +17,6 @@ use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::output::node_history::NodeHistory;
 use imgbuild_engine::project::request::BuildRequest;
-use std::cell::Cell;
 
 pub(crate) struct Relocation<'a> {
     pub(crate) request: &'a BuildRequest,
@@ -81,48 +76,44 @@ impl Relocation<'_> {
         let (request, access) = (self.request, self.access);
         let survey = Survey::take(&access.client, &access.addresses.members);
         check_versions(&request.nodes(), &request.lock, &survey)?;
+        // Most passes of a resumed move have nothing to do.
+        let report = |stage: OperationStage<'_>| match stage {
+            OperationStage::Planned(nodes)
+                if nodes.iter().all(|it| it.effect == DeployEffect::Nothing) => {}
+            stage => (self.callbacks.report)(stage),
+        };
+        let pass = Pass {
+            request,
+            access,
+            survey: &survey,
+            keys: None,
+            options: self.options,
+            callbacks: DeployCallbacks {
+                report: &report,
+                ..self.callbacks
+            },
+            may_renew_first: false,
+        };
         let planner = DeployPlanner {
             always_reboots,
-            ..create_planner(request, access, &survey, self.options)
+            ..pass.create_planner()
         };
         let plans = query_each(systems, |system| planner.plan(system));
         let plans: Vec<NodePlan<'_>> = plans.into_iter().collect::<Result<_, _>>()?;
-        let (nodes, doubts) = describe_plans(request, DeployGoal::Built, &plans);
-        if nodes
-            .iter()
-            .any(|node| node.effect != DeployEffect::Nothing)
-        {
-            (self.callbacks.report)(OperationStage::Planned(&nodes));
-        }
-        doubts.iter().for_each(|doubt| request.events.warn(doubt));
-        let removes_users = first_users::warn(request, &access.client, &survey, &plans)?;
-        obstacle::check(&plans, self.options, &request.events)?;
-        let cx = access.rollout_context(request, &self.options.rollout);
-        check_data_in_ram(cx, &plans, self.options)?;
-        let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
-        space::check(uploads.map(|upload| &upload.placement))?;
+        let review = pass.review_build(&plans)?;
         if self.options.dry_run {
             let report = DeployReport {
                 dry_run: true,
-                nodes,
+                nodes: review.nodes,
                 copies: Vec::new(),
             };
             (self.callbacks.report)(OperationStage::Deployed(request, &report));
             return Ok(());
         }
-        if !doubts.is_empty() {
-            (self.callbacks.consent)(Question::Continue)?;
-        }
-        if removes_users {
-            (self.callbacks.consent)(Question::RemoveUsers)?;
-        }
-        clocks::advance(&Vec::from_iter(&plans), &survey, cx)?;
-        let deploy = &DeployRollout {
-            cx,
-            id: &identify_deploy(systems),
-            lock_time: request.times.now,
-            record: Cell::new(Some(self.callbacks.record)),
-        };
+        pass.ask(&review)?;
+        let id = Pass::identify(systems);
+        let deploy = &pass.prepare_rollout(&id);
+        clocks::advance(&Vec::from_iter(&plans), &survey, deploy.cx)?;
         let unfinished = OperationGuard::begin();
         unfinished.set_current_state(
             "the move has not finished, and etcd may have no quorum until it has",
