@@ -4,7 +4,7 @@ use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_base::{Failure, with_causes};
 use imgbuild_engine::output::partial;
-use imgbuild_operate::unfinished;
+use imgbuild_operate::progress::unfinished;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io;
 use std::process::{Command, Output};

@@ -1,8 +1,8 @@
 //! Member health checks over mutual TLS.
 
 use imgbuild_base::AnyError;
-use imgbuild_operate::access::Credentials;
 use imgbuild_operate::api::{ApiError, Endpoint, EtcdClient};
+use imgbuild_operate::cluster_access::access::Credentials;
 use std::path::{Path, PathBuf};
 
 /// The health of one member.

@@ -4,10 +4,10 @@
 //! at a time, each after it and the previous one have caught up. The leader goes last, after
 //! transferring its leadership.
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{Alarm, AlarmKind, ApiError, Endpoint, EtcdClient, MemberId};
-use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled, wait_until};
 use crate::survey::Survey;
+use crate::survey::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled, wait_until};
 use crate::takeover;
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
 

@@ -8,17 +8,17 @@
 //!
 //! Each step starts from what the nodes report, so an interrupted run is simply repeated.
 
-use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::relocation::{Relocation, runs_system};
 use crate::deploy::{self, DeployCallbacks, DeployOptions};
-use crate::leadership::{SETTLE_TIMEOUT, retry_for};
-use crate::moved_nodes::{MemberLookup, has_peer_urls};
+use crate::drift::moved_nodes::{MemberLookup, has_peer_urls};
 use crate::node::{NodeError, NodeProblem, query_each};
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
+use crate::restore::backup;
 use crate::rollout::{RolloutOptions, await_health};
 use crate::stage::{NodeMove, OperationStage};
 use crate::survey::Survey;
+use crate::survey::leadership::{SETTLE_TIMEOUT, retry_for};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::Quorum;
 use imgbuild_cluster::config::{FormerAddresses, JoinMode, peer_urls};

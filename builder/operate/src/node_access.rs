@@ -1,8 +1,8 @@
 //! Access to a single running node, for `imgbuild logs`, `ssh` and `replace-disk`. It needs no
 //! build, no etcd, no CA and no lock on the node.
 
-use crate::access::ClusterKeys;
-use crate::addresses::{self, LocalCluster};
+use crate::api::addresses::{self, LocalCluster};
+use crate::cluster_access::access::ClusterKeys;
 use crate::node::{LogQuery, LogSink, LogSource, NodeError, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::Project;

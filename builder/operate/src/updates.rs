@@ -2,7 +2,7 @@
 //!
 //! The nodes coordinate through keys in the cluster, which `overlays/updates/update` describes.
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{ApiError, Endpoint, EtcdClient};
 use crate::maintenance_lock::{self, try_each_member};
 use imgbuild_base::Epoch;

@@ -5,7 +5,7 @@ use crate::support::fixtures::inputs::{assert_says, first_nodes, replace_in, sma
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::{build, must, must_fail, repository, run, scratch};
-use imgbuild_operate::addresses::{ClusterAddresses, LocalCluster, MemberAddress};
+use imgbuild_operate::api::addresses::{ClusterAddresses, LocalCluster, MemberAddress};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;

@@ -9,7 +9,7 @@ use crate::support::servers::port::free_port;
 use crate::support::{etcd_binaries, imgbuild, repository, run, scratch};
 use imgbuild_base::{Epoch, Kind};
 use imgbuild_cluster::{Composer, RecipeFiles};
-use imgbuild_operate::addresses::MemberAddress;
+use imgbuild_operate::api::addresses::MemberAddress;
 use imgbuild_operate::api::{Credentials, Endpoint, EtcdClient};
 use imgbuild_recipe::Recipe;
 use serde_json::Value;

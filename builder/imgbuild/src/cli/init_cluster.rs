@@ -7,7 +7,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::{Failure, Untrusted, input};
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_operate::api::{Credentials, Endpoint, EtcdClient};
-use imgbuild_operate::patience::with_progress;
+use imgbuild_operate::progress::patience::with_progress;
 use imgbuild_operate::takeover::{ClusterDescription, describe_cluster};
 use imgbuild_recipe::draft::{DraftTakeover, RecipeDraft};
 use imgbuild_recipe::values::UserFilePath;

@@ -14,7 +14,7 @@ use imgbuild_media::install::{
     self, DiskSelection, DiskState, RemoteDisk, RemoteMachine, RescueSystem, UnverifiedHost,
     WriteConsent,
 };
-use imgbuild_operate::first_boot::{self, FirstBoot};
+use imgbuild_operate::status::first_boot::{self, FirstBoot};
 use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::values::DiskId;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use crate::terminal::render_table;
 use imgbuild_base::{Untrusted, counted};
 use imgbuild_operate::deploy::{DeployEffect, PackageChange, PackageChangeKind};
-use imgbuild_operate::path_groups::{PathGroup, group_paths};
+use imgbuild_operate::diff::path_groups::{PathGroup, group_paths};
 use imgbuild_operate::stage::{ChangeOutline, NodeReport, RebootCause, UnitAction};
 use std::collections::{BTreeMap, HashMap};
 

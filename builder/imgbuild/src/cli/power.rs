@@ -8,7 +8,8 @@ use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_operate::{ram_warning, reboot, shutdown};
+use imgbuild_operate::reboot;
+use imgbuild_operate::reboot::{ram_warning, shutdown};
 
 pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &RebootArgs) -> Result<()> {
     let options = args.discard.apply_to(args.power.options());

@@ -9,7 +9,7 @@ use crate::terminal::{Terminal, ask_passphrase, render_table};
 use imgbuild_base::{ByteSize, Failure, Untrusted, counted, with_causes};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::project::secret::read_identities;
-use imgbuild_operate::addresses::check_members;
+use imgbuild_operate::api::addresses::check_members;
 use imgbuild_operate::restore::{
     self, CleanUpOutcome, DiscardCallback, MemberSnapshots, RestoreCallbacks, RestoreOutcome,
     RestorePlan, RestoreSource, RestoreTarget, UnsavedData,

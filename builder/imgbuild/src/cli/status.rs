@@ -9,7 +9,7 @@ use crate::messages::Message;
 use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_operate::diagnosis::ComparedSize;
-use imgbuild_operate::patience::with_progress;
+use imgbuild_operate::progress::patience::with_progress;
 
 /// Runs `imgbuild status`.
 pub(crate) fn status(

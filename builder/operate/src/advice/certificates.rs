@@ -6,7 +6,7 @@ use crate::api::{
     WRONG_CLUSTER_HINT, is_refused_as_expired, is_refused_certificate, is_untrusted_certificate,
     start_date,
 };
-use crate::loaded_ca::leaf_period;
+use crate::node::loaded_ca::leaf_period;
 use crate::node::{LoadedCa, NodeState};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{DAY, Epoch, date};

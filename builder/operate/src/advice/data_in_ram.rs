@@ -2,8 +2,8 @@
 
 use super::cure::CureOrder;
 use super::finding::{Advice, Urgency};
-use crate::data_loss;
 use crate::node::NodeState;
+use crate::node::data_loss;
 use imgbuild_base::Untrusted;
 
 pub(super) fn check(name: &str, state: &NodeState, recipe: &str) -> Vec<Advice> {

@@ -1,5 +1,6 @@
 //! Derives problems and their remedies from a cluster's state.
 
+pub(crate) mod admin_copies;
 mod certificates;
 mod cure;
 mod data_in_ram;
@@ -7,13 +8,16 @@ mod disks;
 mod etcd_start;
 mod faults;
 mod finding;
+pub mod flaws;
 pub mod packages;
+pub mod protection;
 mod recovery;
 pub(crate) mod revocations;
 mod services;
 mod silence;
 mod snapshots;
 mod space;
+pub(crate) mod unchecked;
 pub(crate) mod updates;
 
 pub use cure::{Cure, CureOrder};
@@ -24,7 +28,7 @@ pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
 use crate::diagnosis::Diagnosis;
-use crate::kept_files;
+use crate::node::kept_files;
 use crate::node::{EtcdStart, FirstBoot, NodeState, PROTOCOL_VERSION};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::ByteSize;

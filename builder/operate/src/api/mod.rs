@@ -4,6 +4,7 @@
 //! types returned to callers. etcd's JSON gateway is not used, because it does not accept client
 //! certificates as user credentials once authentication is enabled.
 
+pub mod addresses;
 mod answers;
 mod channel;
 mod client;

@@ -1,10 +1,10 @@
 //! Finds out which generations of keys the nodes use, so that no command moves them back.
 
-use crate::access::Credentials;
-use crate::addresses::ClusterAddresses;
 use crate::api::EtcdClient;
+use crate::api::addresses::ClusterAddresses;
+use crate::cluster_access::access::Credentials;
 use crate::node::{NodeError, NodeState, RemoteNode, SshKeys, query_each};
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{Composer, KeyGenerations, RecipeFiles, RotationStage};
 use imgbuild_engine::project::request::BuildRequest;
@@ -74,6 +74,10 @@ impl KeySurvey {
         errors
             .find(NodeError::is_unknown_host_key)
             .map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn have_answered(&self, nodes: &[&str]) -> bool {
+        !(self.errors.iter()).any(|(node, _)| nodes.contains(&node.as_str()))
     }
 
     /// Fails unless each of `nodes` has answered.

@@ -1,14 +1,15 @@
 //! Access to a running cluster that will be changed.
 
+pub mod access;
 mod key_survey;
 
-use crate::access::Credentials;
-use crate::addresses::{self, ClusterAddresses, LocalCluster};
 use crate::api::EtcdClient;
+use crate::api::addresses::{self, ClusterAddresses, LocalCluster};
 use crate::diagnosis::DataVerdict;
-use crate::loaded_ca::KnownCas;
+use crate::node::loaded_ca::KnownCas;
 use crate::node::{Logins, NodeError, RemoteNode, SshKeys};
 use crate::rollout::{RolloutContext, RolloutOptions};
+use access::Credentials;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::node_history::NodeHistory;
 use imgbuild_engine::output::ssh_addresses;

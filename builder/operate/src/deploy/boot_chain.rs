@@ -4,8 +4,8 @@
 //! Replacing a signing key takes two deploys. The first adds the new key to the firmware and boots
 //! a system signed with it. The second removes the old key and the generations signed with it.
 
+use crate::advice::protection::check_kind;
 use crate::node::{DbUpdate, NodeError, Protection, RemoteNode};
-use crate::protection::check_kind;
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Digest, Epoch, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;

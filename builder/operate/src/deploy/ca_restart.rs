@@ -3,9 +3,9 @@
 use super::plan::DeployPlanner;
 use super::{DeployEffect, NodePlan};
 use crate::api::is_refused_as_expired;
-use crate::loaded_ca::leaf_period;
+use crate::node::loaded_ca::leaf_period;
 use crate::node::{CaPeriod, LoadedCa};
-use crate::patience::{PollResult, wait_for};
+use crate::progress::patience::{PollResult, wait_for};
 use crate::rollout::RolloutContext;
 use imgbuild_base::{AnyError, Classified, Epoch, ErrorClass, Failure, date};
 use imgbuild_engine::project::epoch::system_time;

@@ -6,7 +6,7 @@
 //! that, and is more likely to be right than this machine.
 
 use super::NodePlan;
-use crate::loaded_ca::leaf_period;
+use crate::node::loaded_ca::leaf_period;
 use crate::node::{NodeState, RemoteNode};
 use crate::rollout::RolloutContext;
 use crate::survey::Survey;

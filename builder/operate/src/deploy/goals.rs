@@ -4,7 +4,7 @@ use super::outcome::{DeployOutcome, unreachable_error};
 use super::pass::Pass;
 use super::plan::DeployPlanner;
 use super::{NodePlan, check_versions, doubts};
-use crate::moved_nodes;
+use crate::drift::moved_nodes;
 use crate::node::{NodeError, query_each};
 use imgbuild_base::{AnyError, Events};
 use imgbuild_cluster::config::JoinMode;

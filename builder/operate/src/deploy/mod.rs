@@ -57,7 +57,7 @@ pub(crate) use run::change_nodes;
 pub use run::run;
 pub use versions::{VersionChangeError, check_versions};
 
-use crate::data_loss::PlannedReboot;
+use crate::node::data_loss::PlannedReboot;
 use crate::node::{CaPeriod, NodeState, RemoteNode};
 use crate::rollout::RolloutOptions;
 use crate::stage::NodeReport;

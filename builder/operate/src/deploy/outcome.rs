@@ -1,6 +1,6 @@
 //! The result of a deploy, and its effect on the administrator's files.
 
-use crate::admin_copies;
+use crate::advice::admin_copies;
 use crate::stage::{DeployReport, OperationStage, StageCallback};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::admin;

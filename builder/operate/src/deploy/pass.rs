@@ -66,10 +66,7 @@ impl<'a> Pass<'a> {
     /// Fails unless each node has been compared with the lock's keys.
     pub(super) fn check_keys(&self, plans: &[NodePlan<'_>]) -> Result<(), AnyError> {
         let names = Vec::from_iter(plans.iter().map(NodePlan::name));
-        if self
-            .keys
-            .is_some_and(|keys| keys.require_answers(&names).is_ok())
-        {
+        if self.keys.is_some_and(|keys| keys.have_answered(&names)) {
             return Ok(());
         }
         // A node has come up during the build.

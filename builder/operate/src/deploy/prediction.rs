@@ -5,11 +5,11 @@ use super::forecast::forecast;
 use super::node_files::is_metadata;
 use super::{NewGeneration, Obstacle, etcd_location};
 use crate::api::EndpointStatus;
+use crate::drift::running_etcd::find_locked_version;
 use crate::node::{
     BootSelector, DiskState, EtcdDisk, Generation, LayerEntries, NodeDisk, NodeState,
     PROTOCOL_VERSION, StoredFile,
 };
-use crate::running_etcd::find_locked_version;
 use crate::stage::{ChangeOutline, DeployEffect, RebootCause, UnitAction};
 use imgbuild_base::{AnyError, Digest};
 use imgbuild_cluster::directories;

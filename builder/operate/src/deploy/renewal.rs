@@ -6,7 +6,7 @@
 //! replaces both.
 
 use super::node_files::LayerComparison;
-use crate::loaded_ca::leaf_period;
+use crate::node::loaded_ca::leaf_period;
 use crate::node::{Generation, NodeState, RemoteNode};
 use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, NodeName, Tree, TreePath, with_causes};
 use imgbuild_cluster::live::PathRule;

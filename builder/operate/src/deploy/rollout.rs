@@ -2,11 +2,12 @@
 
 use super::new_generation::NewGeneration;
 use super::{DeployEffect, NodeChanges, NodePlan, ca_restart, clocks};
+use crate::node::kept_files;
 use crate::node::{BootAttempts, NodeState, RemoteNode};
 use crate::rollout::{
     ChangeImpact, NodeChange, Rollout, RolloutContext, RolloutOutcome, RolloutProgress,
 };
-use crate::{advice, kept_files, updates};
+use crate::{advice, updates};
 use imgbuild_base::{AnyError, Epoch, Untrusted, with_causes};
 use imgbuild_cluster::{ETCD_USERS, trust};
 use std::cell::Cell;

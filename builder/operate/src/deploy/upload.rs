@@ -5,7 +5,7 @@ use super::new_generation::NewGeneration;
 use super::source::Recipient;
 use super::space::{SpacePlan, make_space};
 use crate::node::{AgentErrorKind, FileRole, NodeError, NodeState, RemoteNode};
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Events, event::Unit};
 use imgbuild_formats::delta::{BlockIndex, Delta};
 use imgbuild_formats::squashfs;

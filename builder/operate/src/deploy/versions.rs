@@ -2,7 +2,7 @@
 //! <https://etcd.io/docs/v3.6/downgrades/>).
 
 use crate::api::EndpointStatus;
-use crate::running_etcd::find_locked_version;
+use crate::drift::running_etcd::find_locked_version;
 use crate::survey::Survey;
 use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_engine::lock::Lock;

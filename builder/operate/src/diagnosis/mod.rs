@@ -8,7 +8,7 @@ mod unchecked;
 pub use data::{ComparedSize, DataVerdict};
 pub use unchecked::{CheckSubject, Unchecked};
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{AlarmKind, ApiError, EtcdClient};
 use crate::node::{NodeReplies, query_each};
 use crate::survey::{Survey, SurveyedMember};

@@ -3,6 +3,7 @@
 mod admin;
 mod files;
 mod lines;
+pub mod path_groups;
 mod settings;
 mod unlocked;
 

@@ -8,9 +8,9 @@ mod choice;
 pub(crate) mod existing;
 
 use crate::cluster_access::ClusterAccess;
-use crate::leadership::SETTLE_TIMEOUT;
 use crate::node::{NodeError, NodeUsers, RemoteNode, UserList, query_each};
-use crate::patience::{PollResult, wait_for};
+use crate::progress::patience::{PollResult, wait_for};
+use crate::survey::leadership::SETTLE_TIMEOUT;
 use choice::{Provenance, find_newest};
 use imgbuild_base::{AnyError, Digest, Failure};
 use imgbuild_engine::project::request::BuildRequest;

@@ -8,7 +8,7 @@
 use super::held::{
     HEARTBEAT_INTERVAL, KEY, LOCK_TTL, LOOK, MaintenanceLock, MaintenanceLockError, try_each_member,
 };
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{ApiError, EtcdClient, KeyAccess};
 use imgbuild_base::Events;
 use std::sync::mpsc::{RecvTimeoutError, channel};

@@ -1,8 +1,8 @@
 //! The guard of a maintenance lock, whether it is backed by a lease or by a role.
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{ApiError, Endpoint, Lease};
-use crate::unfinished::release_at_end;
+use crate::progress::unfinished::release_at_end;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;

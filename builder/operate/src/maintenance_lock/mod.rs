@@ -7,9 +7,9 @@ mod held;
 pub(crate) use held::{KEY, try_each_member};
 pub use held::{MaintenanceLock, MaintenanceLockError};
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{ApiError, Endpoint, EtcdClient, Lease};
-use crate::unfinished::release_at_end;
+use crate::progress::unfinished::release_at_end;
 use held::{HEARTBEAT_INTERVAL, LOCK_TTL, LOOK};
 use imgbuild_base::Events;
 use std::sync::mpsc::{RecvTimeoutError, channel};

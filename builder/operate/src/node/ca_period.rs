@@ -1,4 +1,4 @@
-//! The validity of the CA certificates that a running etcd has loaded. See [`crate::loaded_ca`].
+//! The validity of the CA certificates that a running etcd has loaded. See [`crate::node::loaded_ca`].
 
 use imgbuild_base::Epoch;
 use imgbuild_pki::Certificate;

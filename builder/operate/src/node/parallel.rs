@@ -1,7 +1,7 @@
 //! Queries several nodes at once.
 
 use super::{NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode, SshKeys};
-use crate::addresses::ClusterAddresses;
+use crate::api::addresses::ClusterAddresses;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::resume_unwind;
 

@@ -6,10 +6,10 @@
 use super::member_data::{DiskData, MemberData};
 use super::members::{LockedMember, RestoreTarget};
 use super::space;
-use crate::backup;
 use crate::cluster_access::ClusterAccess;
+use crate::drift::running_etcd;
 use crate::node::{DataTag, DataUsage, NodeError, RemoteNode, Space, StoredData};
-use crate::running_etcd;
+use crate::restore::backup;
 use imgbuild_base::{AnyError, ByteSize, Untrusted, with_causes};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::MemberNode;

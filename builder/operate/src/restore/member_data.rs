@@ -2,10 +2,10 @@
 
 use super::database::{Database, History};
 use super::members::LockedMember;
-use crate::addresses::MemberAddress;
 use crate::api::EtcdClient;
-use crate::backup;
+use crate::api::addresses::MemberAddress;
 use crate::node::{NodeError, RemoteNode};
+use crate::restore::backup;
 use crate::snapshot::{self, Snapshot};
 use crate::survey::Survey;
 use imgbuild_base::{

@@ -1,8 +1,8 @@
 //! The snapshots that members keep on their own disks.
 
-use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode, query_each};
+use crate::restore::backup;
 use imgbuild_base::{AnyError, Failure, TreePath, event::Unit, with_causes};
 use imgbuild_engine::output::PendingFile;
 use imgbuild_engine::project::request::BuildRequest;

@@ -1,6 +1,6 @@
 //! The members that a restore changes.
 
-use crate::addresses::LocalCluster;
+use crate::api::addresses::LocalCluster;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{EtcdPaths, FIRST_BOOT_TIMEOUT, NodeError, RemoteNode};
 use imgbuild_base::TreePath;

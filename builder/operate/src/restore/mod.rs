@@ -5,9 +5,11 @@
 //! cluster has a new ID, so a node that missed the restore cannot join it, and higher revisions, so
 //! that watchers notice (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
 
+pub(crate) mod backup;
 mod database;
 mod disk_copy;
 mod former_data;
+pub mod interrupted_restore;
 mod local_etcd;
 mod member_data;
 mod member_snapshots;
@@ -27,22 +29,21 @@ pub use member_snapshots::{
 };
 pub use stale_keys::DroppedKeys;
 
-use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::clear_restored_alarms;
 use crate::diagnosis::{Checks, ComparedSize, diagnose};
+use crate::drift::running_etcd;
 use crate::etcd_users::{DataOrigin, RestoredUsers};
-use crate::interrupted_restore::{InterruptedRestore, RestoreRecord};
-use crate::leadership::retry_until_settled;
-use crate::running_etcd;
+use crate::progress::unfinished::OperationGuard;
 use crate::snapshot::OpenSnapshot;
 use crate::stage::StageCallback;
 use crate::survey::Survey;
-use crate::unfinished::OperationGuard;
+use crate::survey::leadership::retry_until_settled;
 use database::Database;
 use imgbuild_base::{AnyError, Failure, event::Unit, with_causes};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::values::KeyGlob;
+use interrupted_restore::{InterruptedRestore, RestoreRecord};
 pub use members::RestoreTarget;
 use members::{LockedMember, lock_members};
 use present_data::PresentData;

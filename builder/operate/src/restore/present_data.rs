@@ -1,11 +1,11 @@
 //! Saves the data that a restore replaces.
 
 use super::database::Database;
-use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::diagnosis::{ComparedSize, Diagnosis};
-use crate::interrupted_restore::Survivor;
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
+use crate::restore::backup;
+use crate::restore::interrupted_restore::Survivor;
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, with_causes};
 use imgbuild_engine::project::request::BuildRequest;

@@ -13,7 +13,7 @@ use super::space::{self, Placement};
 use super::unpack::unpack_on;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{DataTag, DataUsage, NodeError};
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
 use crate::snapshot::OpenSnapshot;
 use imgbuild_base::{AnyError, Failure, event::Unit, with_causes};
 use imgbuild_engine::project::request::BuildRequest;

@@ -7,10 +7,10 @@
 use super::database::EMPTY_REVISION;
 use super::member_data::{DiskData, MemberData};
 use super::members::{RestoreTarget, lock_members};
-use crate::backup;
 use crate::cluster_access::ClusterAccess;
-use crate::interrupted_restore::{InterruptedRestore, RestoreRecord, Survivor};
-use crate::running_etcd;
+use crate::drift::running_etcd;
+use crate::restore::backup;
+use crate::restore::interrupted_restore::{InterruptedRestore, RestoreRecord, Survivor};
 use crate::stage::{OperationStage, StageCallback};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};

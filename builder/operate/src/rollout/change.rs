@@ -1,9 +1,9 @@
 //! The interface between the rollout loop and the commands that use it.
 
-use crate::addresses::{ClusterAddresses, MemberAddress};
+use crate::api::addresses::{ClusterAddresses, MemberAddress};
 use crate::api::{EndpointStatus, EtcdClient};
-use crate::data_loss::DataGuard;
 use crate::diagnosis::DataVerdict;
+use crate::node::data_loss::DataGuard;
 use crate::node::{NodeState, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::request::BuildRequest;

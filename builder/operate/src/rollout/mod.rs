@@ -13,12 +13,12 @@ pub(crate) use progress::{RolloutOutcome, RolloutProgress};
 pub use wait::SETTLE_TIME;
 pub(crate) use wait::await_health;
 
-use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
 use crate::node::{NodeError, NodeProblem, ProblemKind, RemoteNode, query_each};
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
+use crate::progress::unfinished::OperationGuard;
+use crate::survey::leadership::move_leader;
 use crate::survey::{Survey, SurveyedMember};
-use crate::unfinished::OperationGuard;
 use imgbuild_base::{AnyError, Failure, event::Unit, with_causes};
 use progress::ChangedNode;
 use std::time::Instant;

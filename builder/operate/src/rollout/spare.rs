@@ -4,7 +4,7 @@ use super::change::{ChangeImpact, RolloutContext, RolloutOptions};
 use crate::api::AlarmKind;
 use crate::diagnosis::{Checks, ClusterFault, ComparedSize, DataVerdict, Diagnosis, diagnose};
 use crate::node::{FirstBoot, NodeProblem, ProblemKind, RemoteNode, query_each};
-use crate::patience::{PollResult, wait_for};
+use crate::progress::patience::{PollResult, wait_for};
 use crate::survey::SurveyedMember;
 use imgbuild_base::{AnyError, Failure};
 use std::time::Duration;

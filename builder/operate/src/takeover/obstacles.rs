@@ -3,8 +3,8 @@
 use super::finding::{doubt, obstacle};
 use crate::advice::Advice;
 use crate::api::{Endpoint, EtcdClient, Handshake, Member};
-use crate::moved_nodes::has_peer_urls;
-use crate::running_etcd::find_locked_version;
+use crate::drift::moved_nodes::has_peer_urls;
+use crate::drift::running_etcd::find_locked_version;
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{ByteSize, EtcdVersion};
 use imgbuild_cluster::{Composer, budget, limits};

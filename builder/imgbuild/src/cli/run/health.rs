@@ -9,8 +9,8 @@ use imgbuild_lab::{AgentQuery, BootPhase, Lab, NodeStatus};
 use imgbuild_operate::advice::{Advice, check_file_systems};
 use imgbuild_operate::api::{Credentials, EtcdClient};
 use imgbuild_operate::cluster_access::ClusterAccess;
-use imgbuild_operate::data_loss;
 use imgbuild_operate::diagnosis::{Checks, diagnose};
+use imgbuild_operate::node::data_loss;
 use imgbuild_operate::node::{
     DataInRam, NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode,
 };

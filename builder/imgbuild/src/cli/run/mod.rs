@@ -28,7 +28,7 @@ use imgbuild_engine::output::private_temp_dir;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{Lab, NodeStatus};
-use imgbuild_operate::addresses::LocalCluster;
+use imgbuild_operate::api::addresses::LocalCluster;
 use page::LabPage;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};

@@ -2,8 +2,8 @@
 
 use crate::messages::run;
 use imgbuild_lab::{BootPhase, NodeStatus};
-use imgbuild_operate::addresses::{ClusterAddresses, MemberAddress, NonMemberAddress};
 use imgbuild_operate::api::Endpoint;
+use imgbuild_operate::api::addresses::{ClusterAddresses, MemberAddress, NonMemberAddress};
 use std::net::Ipv4Addr;
 
 pub(super) fn all_healthy(status: &[NodeStatus]) -> bool {

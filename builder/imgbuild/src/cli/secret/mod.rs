@@ -16,7 +16,7 @@ use imgbuild_engine::output::{FileVisibility, make_private_dir, replace_file};
 use imgbuild_engine::project::secret::pin;
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_engine::project::{Project, boot_keys};
-use imgbuild_operate::new_secret;
+use imgbuild_operate::renew::new_secret;
 use imgbuild_pki::{
     ClusterSecret, FormerSecret, PartError, RecipientError, Recipients, SecretPart,
 };

@@ -1,9 +1,9 @@
 //! Converts the members' data to an older schema, so that an older etcd can read it
 //! (<https://etcd.io/docs/v3.6/downgrades/>).
 
-use crate::addresses::MemberAddress;
 use crate::api::EtcdClient;
-use crate::leadership::{retry_until_settled, wait_until};
+use crate::api::addresses::MemberAddress;
+use crate::survey::leadership::{retry_until_settled, wait_until};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::{AnyError, Events, Failure, event::Unit};
 use imgbuild_recipe::values::EtcdVersion;

@@ -2,7 +2,7 @@
 
 use crate::cluster_access::ClusterAccess;
 use crate::node::{RemoteNode, query_each};
-use crate::patience::{PollResult, wait_for};
+use crate::progress::patience::{PollResult, wait_for};
 use crate::reboot;
 use crate::rollout::{Rollout, RolloutOptions};
 use imgbuild_base::{AnyError, Events, Failure};

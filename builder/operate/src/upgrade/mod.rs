@@ -1,13 +1,14 @@
 //! Changes the etcd version of a running cluster.
 
-use crate::addresses::check_members;
-use crate::backup;
+pub(crate) mod downgrade;
+
+use crate::api::addresses::check_members;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::{
     self, DeployCallbacks, DeployOptions, VersionChangeError, check_versions, require_deployed,
 };
 use crate::diagnosis::{Checks, diagnose};
-use crate::downgrade;
+use crate::restore::backup;
 use crate::rollout::{ClientOrder, RolloutOptions};
 use crate::stage::{OperationStage, StageCallback};
 use crate::survey::Survey;

@@ -1,6 +1,8 @@
 //! Queries all members of a cluster in parallel.
 
-use crate::addresses::MemberAddress;
+pub(crate) mod leadership;
+
+use crate::api::addresses::MemberAddress;
 use crate::api::{
     Alarm, AlarmKind, ApiError, ConnectionInfo, Endpoint, EndpointStatus, EtcdClient, Member,
     MemberId, expiry_date,

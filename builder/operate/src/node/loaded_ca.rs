@@ -11,7 +11,7 @@
 //!
 //! An agent reports only the digests of files. A CA certificate is therefore recognised by deriving it again.
 
-use crate::addresses::ClusterAddresses;
+use crate::api::addresses::ClusterAddresses;
 use crate::node::{
     CaPeriod, EntryContent, Generation, GenerationState, LayerEntries, LoadedCa, NodeError,
     NodeReplies, NodeState, RemoteNode, SshKeys, describe_failure, query_each,

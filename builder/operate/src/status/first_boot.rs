@@ -1,10 +1,10 @@
 //! Waits for a node that has just been installed.
 
-use crate::addresses::{self, MemberAddress};
+use crate::api::addresses::{self, MemberAddress};
 use crate::cluster_access::ClusterAccess;
+use crate::node::problem_log::ProblemLog;
 use crate::node::{NodeProblem, RemoteNode};
-use crate::patience::{PollResult, wait_for, with_progress};
-use crate::problem_log::ProblemLog;
+use crate::progress::patience::{PollResult, wait_for, with_progress};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::Node;

@@ -1,8 +1,8 @@
 //! Finds nodes that do not have the recipe's name or address yet.
 
-use crate::addresses::MemberAddress;
 use crate::advice::{Advice, CureOrder, Urgency};
 use crate::api::Member;
+use crate::api::addresses::MemberAddress;
 use crate::cluster_access::ClusterAccess;
 use crate::node::{NodeError, query_each};
 use crate::survey::{Survey, SurveyedMember};

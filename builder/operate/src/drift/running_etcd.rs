@@ -1,10 +1,10 @@
 //! The etcd that the nodes run. It differs from the recipe's after an edit that has not been deployed,
 //! and after a rollback.
 
-use crate::addresses::{ClusterAddresses, LocalCluster, MemberAddress};
 use crate::api::EtcdClient;
+use crate::api::addresses::{ClusterAddresses, LocalCluster, MemberAddress};
 use crate::cluster_access::ClusterAccess;
-use crate::moved_nodes::has_peer_urls;
+use crate::drift::moved_nodes::has_peer_urls;
 use crate::node::{RemoteNode, query_each};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure, Untrusted};

@@ -5,19 +5,19 @@
 //! an empty log, and can only elect the survivor, which then commits its log. The lost member's votes do not matter,
 //! because no one else is left to have received them. With more voters, this could elect a member that lacks writes.
 
-use crate::capacity::LeaderDatabase;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::clear_restored_alarms;
-use crate::interrupted_restore::InterruptedRestore;
-use crate::leadership::{SETTLE_TIMEOUT, retry_until_settled};
-use crate::membership::{JoiningNode, RESTORE_HINT, no_quorum_error};
-use crate::moved_nodes::has_peer_urls;
+use crate::drift::moved_nodes::has_peer_urls;
+use crate::drift::running_etcd;
+use crate::member::capacity::LeaderDatabase;
+use crate::member::membership::{JoiningNode, RESTORE_HINT, no_quorum_error};
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, StartFailure};
-use crate::patience::{PollResult, wait_for};
+use crate::progress::patience::{PollResult, wait_for};
+use crate::progress::unfinished::OperationGuard;
+use crate::restore::interrupted_restore::InterruptedRestore;
 use crate::restore::{MemberDatabase, SavedDatabase};
-use crate::running_etcd;
 use crate::survey::Survey;
-use crate::unfinished::OperationGuard;
+use crate::survey::leadership::{SETTLE_TIMEOUT, retry_until_settled};
 use imgbuild_base::{AnyError, Failure, Untrusted, counted};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::Recipe;

@@ -4,13 +4,13 @@
 //! forgotten its votes. It is removed, and its node joins as a new member, initially as a learner.
 //! Only the replacement of one of two members makes an exception.
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{ApiError, Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::clear_resolved_alarms;
 use crate::diagnosis::ClusterFault;
 use crate::etcd_users::JoiningUsers;
-use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
 use crate::node::{DataTag, ETCD_UNIT, LogQuery, LogSource, NodeError, RemoteNode, node_layer_dir};
+use crate::survey::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath, Untrusted};

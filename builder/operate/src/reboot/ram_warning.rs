@@ -1,7 +1,7 @@
 //! Names the data in RAM before a command asks its question.
 
 use crate::cluster_access::ClusterAccess;
-use crate::data_loss::warn_about_answer;
+use crate::node::data_loss::warn_about_answer;
 use crate::node::{NodeError, query_each};
 use imgbuild_base::AnyError;
 use imgbuild_engine::project::request::BuildRequest;

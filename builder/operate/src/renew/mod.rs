@@ -1,9 +1,10 @@
 //! Renews the certificates, keys or CA of a running cluster.
 
+pub mod new_secret;
+
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::{DeployCallbacks, DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions, require_deployed};
-use crate::new_secret;
 use crate::rollout::RolloutOptions;
 use crate::stage::{OperationStage, StageCallback};
 use imgbuild_base::{AnyError, ErrorClass, Failure};

@@ -1,25 +1,32 @@
 //! Adds, removes or replaces the members of a running cluster.
 
-use crate::addresses::check_members;
-use crate::capacity::LeaderDatabase;
+pub(crate) mod capacity;
+pub(crate) mod join_layer;
+pub(crate) mod membership;
+pub(crate) mod two_members;
+
+use crate::advice::protection;
+use crate::api::addresses::check_members;
 use crate::cluster_access::ClusterAccess;
 use crate::diagnosis::{Checks, ClusterFault, diagnose};
+use crate::drift::running_etcd;
 use crate::etcd_users::JoiningUsers;
-use crate::leadership::retry_for;
-use crate::membership::{JoiningNode, Membership};
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, NodeState, RemoteNode};
-use crate::patience::with_progress;
+use crate::progress::patience::with_progress;
+use crate::restore;
 use crate::survey::Survey;
+use crate::survey::leadership::retry_for;
 use crate::takeover::{self, TakeoverCheck};
-use crate::two_members::{self, PairRepair};
-use crate::{join_layer, protection, restore, running_etcd};
+use capacity::LeaderDatabase;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::images::member_layer::MemberLayer;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::{MemberNode, Node};
+use membership::{JoiningNode, Membership};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use two_members::PairRepair;
 
 /// How long a node may take from answering ssh to creating the directories of etcd.
 const LIMITS_TIMEOUT: Duration = Duration::from_secs(30);

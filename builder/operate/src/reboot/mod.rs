@@ -1,7 +1,10 @@
 //! Reboots nodes one at a time, without changing their system.
 
+pub mod ram_warning;
+pub mod shutdown;
+
 use crate::cluster_access::ClusterAccess;
-use crate::data_loss::{DataGuard, PlannedReboot};
+use crate::node::data_loss::{DataGuard, PlannedReboot};
 use crate::node::{BootAttempts, BootState, NodeState, RemoteNode, query_each};
 use crate::rollout::{ChangeImpact, NodeChange, Rollout, RolloutOptions, RolloutProgress};
 use imgbuild_base::{AnyError, Failure, input};

@@ -1,6 +1,6 @@
 //! Records a restore in progress, so that it can be resumed after an interruption.
 
-use crate::addresses::LocalCluster;
+use crate::api::addresses::LocalCluster;
 use imgbuild_base::input;
 use imgbuild_engine::output::PendingFile;
 use std::io::{self, Write as _};

@@ -2,7 +2,7 @@
 
 pub use crate::api::Credentials;
 
-use crate::loaded_ca::KnownCas;
+use crate::node::loaded_ca::KnownCas;
 use crate::node::{Logins, SshKeys};
 use imgbuild_base::{AnyError, Events};
 use imgbuild_cluster::{ComposeNodeError, Composer, Issuance, RecipeFiles, sshd};

@@ -1,7 +1,7 @@
 //! Reports a node's problems while a command waits for it.
 
 use crate::node::NodeProblem;
-use crate::unfinished;
+use crate::progress::unfinished;
 use imgbuild_base::Events;
 use std::cell::RefCell;
 use std::time::{Duration, Instant};

@@ -1,18 +1,22 @@
 //! Everything that `imgbuild status` reports: the [`advice`], and the findings that need the recipe,
 //! its lock or the records in the output directory.
 
-use crate::addresses::MemberAddress;
+pub mod first_boot;
+
 use crate::advice::revocations::{self, Checkout};
+use crate::advice::unchecked::list_unchecked;
 use crate::advice::{
     Advice, CureOrder, ExpectedCluster, Urgency, advice, consent_flag, cure_foreign_keys, packages,
     updates,
 };
+use crate::advice::{admin_copies, flaws, protection};
+use crate::api::addresses::MemberAddress;
 use crate::diagnosis::{CheckSubject, Diagnosis, Unchecked};
-use crate::interrupted_restore::InterruptedRestore;
-use crate::moved_nodes::{MemberLookup, find_unmoved};
+use crate::drift::moved_nodes::{MemberLookup, find_unmoved};
+use crate::renew::new_secret;
 use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
-use crate::unchecked::list_unchecked;
-use crate::{admin_copies, flaws, new_secret, protection, takeover};
+use crate::restore::interrupted_restore::InterruptedRestore;
+use crate::takeover;
 use imgbuild_base::{DAY, Epoch, date, quoted};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;

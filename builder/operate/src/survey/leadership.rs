@@ -1,6 +1,6 @@
 //! Leadership transfer, and waiting for a cluster to settle.
 
-use crate::addresses::MemberAddress;
+use crate::api::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, MemberId};
 use crate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Failure};
