@@ -10,7 +10,8 @@ use imgbuild_store::{ExpectedObject, Store};
 use std::path::Path;
 
 /// The signed programs that start a kernel, in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum SignedLoader {
     Shim,
     SystemdBoot,
@@ -21,10 +22,7 @@ impl SignedLoader {
 
     /// Returns the start of the names of its package and its program.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Shim => "shim",
-            Self::SystemdBoot => "systemd-boot",
-        }
+        self.into_str()
     }
 
     /// Returns the digest of the locked program, or `None` if its package is not in the store.

@@ -10,7 +10,8 @@ use std::fmt;
 use std::str::FromStr;
 
 /// A variable that can appear in braces in a template.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 enum Placeholder {
     Node,
     Cluster,
@@ -29,13 +30,7 @@ impl Placeholder {
     ];
 
     const fn as_str(self) -> &'static str {
-        match self {
-            Self::Node => "node",
-            Self::Cluster => "cluster",
-            Self::Etcd => "etcd",
-            Self::Arch => "arch",
-            Self::Board => "board",
-        }
+        self.into_str()
     }
 }
 

@@ -3,7 +3,8 @@
 use std::fmt;
 
 /// The subject of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum CheckSubject {
     /// Whether the members have the same data.
     Data,
@@ -35,16 +36,7 @@ pub struct Unchecked {
 
 impl CheckSubject {
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Data => "data",
-            Self::Writes => "writes",
-            Self::KeyCount => "key-count",
-            Self::Clock => "clock",
-            Self::System => "system",
-            Self::EtcdSpace => "etcd-space",
-            Self::Lock => "lock",
-            Self::Updates => "updates",
-        }
+        self.into_str()
     }
 }
 

@@ -18,7 +18,8 @@ pub struct DiskUsage {
     pub free: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum DiskState {
     Mounted,
     /// The node has had the disk, and cannot find it.
@@ -32,13 +33,7 @@ pub enum DiskState {
 
 impl DiskState {
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Mounted => "mounted",
-            Self::Missing => "missing",
-            Self::Replaced => "replaced",
-            Self::Failed => "failed",
-            Self::Unmounted => "unmounted",
-        }
+        self.into_str()
     }
 }
 

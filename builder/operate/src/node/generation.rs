@@ -36,7 +36,8 @@ impl BootSelector {
 }
 
 /// How far a generation has come. `agent.d/states` defines these.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum GenerationState {
     #[default]
     Staged,
@@ -63,13 +64,7 @@ impl GenerationState {
     }
 
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Staged => "staged",
-            Self::Trial => "trial",
-            Self::Confirmed => "confirmed",
-            Self::Booted => "booted",
-            Self::Rejected => "rejected",
-        }
+        self.into_str()
     }
 
     pub const fn is_confirmed(self) -> bool {

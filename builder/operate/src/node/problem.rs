@@ -5,9 +5,12 @@ use std::fmt;
 
 pub(crate) const ETCD_UNIT: &str = "etcd.service";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum ProblemKind {
+    #[strum(serialize = "failed")]
     FailedUnit,
+    #[strum(serialize = "restarting")]
     RestartingUnit,
     /// etcd's users are not yet those of the recipe.
     Users,
@@ -34,16 +37,7 @@ impl ProblemKind {
     ];
 
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::FailedUnit => "failed",
-            Self::RestartingUnit => "restarting",
-            Self::Users => "users",
-            Self::System => "system",
-            Self::Member => "member",
-            Self::Check => "check",
-            Self::Unchecked => "unchecked",
-            Self::Unfinished => "unfinished",
-        }
+        self.into_str()
     }
 
     pub const fn is_unit(self) -> bool {

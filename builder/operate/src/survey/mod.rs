@@ -52,24 +52,21 @@ pub struct MemberStatus {
 }
 
 /// A member's raft role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum MemberRole {
     Leader,
     Follower,
     /// Follows the leader without voting.
     Learner,
     /// Responds, but reports no leader.
+    #[strum(serialize = "without a leader")]
     Lost,
 }
 
 impl MemberRole {
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Leader => "leader",
-            Self::Follower => "follower",
-            Self::Learner => "learner",
-            Self::Lost => "without a leader",
-        }
+        self.into_str()
     }
 }
 

@@ -37,12 +37,13 @@ impl BundleKind {
 }
 
 /// The bonding policy (see the kernel's bonding.rst).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum BondMode {
     ActiveBackup,
     /// Link aggregation with LACP.
-    #[serde(rename = "802.3ad")]
+    #[strum(serialize = "802.3ad")]
     Lacp,
     BalanceXor,
     BalanceRr,
@@ -62,13 +63,6 @@ impl BondMode {
 
     /// Returns the name used by recipes, systemd and the kernel.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::ActiveBackup => "active-backup",
-            Self::Lacp => "802.3ad",
-            Self::BalanceXor => "balance-xor",
-            Self::BalanceRr => "balance-rr",
-            Self::BalanceTlb => "balance-tlb",
-            Self::BalanceAlb => "balance-alb",
-        }
+        self.into_str()
     }
 }

@@ -67,8 +67,9 @@ impl Etcd {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum RunMode {
     Service,
     /// A container that podman starts from a pod manifest. Not available with Debian's binaries,
@@ -81,10 +82,7 @@ impl RunMode {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Service => "service",
-            Self::StaticPod => "static-pod",
-        }
+        self.into_str()
     }
 }
 
@@ -134,7 +132,8 @@ impl EtcdSource {
 }
 
 /// The origin of etcd's binaries, without the version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum EtcdSourceKind {
     Release,
     /// Cross-compiled from the Go modules of a release.
@@ -147,17 +146,14 @@ impl EtcdSourceKind {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Release => "release",
-            Self::Build => "build",
-            Self::Debian => "debian",
-        }
+        self.into_str()
     }
 }
 
 /// The method of passing configuration to etcd.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum ConfigStyle {
     /// A YAML file, passed with `--config-file`.
     File,
@@ -172,11 +168,7 @@ impl ConfigStyle {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::File => "file",
-            Self::Environment => "environment",
-            Self::Flags => "flags",
-        }
+        self.into_str()
     }
 }
 
@@ -239,8 +231,9 @@ pub struct AdvertisedUrls {
 }
 
 /// etcd's `log-level`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum LogLevel {
     Debug,
     Info,
@@ -253,11 +246,6 @@ impl LogLevel {
 
     /// Returns the name that etcd uses.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Debug => "debug",
-            Self::Info => "info",
-            Self::Warn => "warn",
-            Self::Error => "error",
-        }
+        self.into_str()
     }
 }

@@ -3,8 +3,9 @@
 use serde::Serialize;
 
 /// The set of machines whose drivers and firmware an image contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum Hardware {
     /// Only the board's own: hypervisors and clouds, or Raspberry Pis.
     Virtual,
@@ -17,10 +18,7 @@ impl Hardware {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Virtual => "virtual",
-            Self::Physical => "physical",
-        }
+        self.into_str()
     }
 
     pub const fn is_physical(&self) -> bool {
@@ -33,8 +31,9 @@ impl Hardware {
 }
 
 /// A maker of x86 processors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum CpuVendor {
     Amd,
     Intel,
@@ -45,9 +44,6 @@ impl CpuVendor {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Amd => "amd",
-            Self::Intel => "intel",
-        }
+        self.into_str()
     }
 }

@@ -62,8 +62,9 @@ impl ImageSpec {
 }
 
 /// The set of kernel modules included in images.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum ModuleSet {
     /// `All` if the recipe adds anything that might need any module, such as packages or programs.
     /// Otherwise `Needed`.
@@ -79,11 +80,7 @@ impl ModuleSet {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Auto => "auto",
-            Self::Needed => "needed",
-            Self::All => "all",
-        }
+        self.into_str()
     }
 }
 
@@ -128,15 +125,18 @@ impl NodeImage {
 }
 
 /// An output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, strum::IntoStaticStr,
+)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum ImageFormat {
     Img,
     /// A raw disk image compressed with Zstandard.
-    #[serde(rename = "img.zst")]
+    #[strum(serialize = "img.zst")]
     ImgZst,
     /// A raw disk image compressed with xz.
-    #[serde(rename = "img.xz")]
+    #[strum(serialize = "img.xz")]
     ImgXz,
     Qcow2,
     /// A shared QEMU base disk with a small overlay for each node.
@@ -188,25 +188,7 @@ impl ImageFormat {
 
     /// Returns the name used in recipes and with `--format`.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Img => "img",
-            Self::ImgZst => "img.zst",
-            Self::ImgXz => "img.xz",
-            Self::Qcow2 => "qcow2",
-            Self::Qcow2Thin => "qcow2-thin",
-            Self::Vmdk => "vmdk",
-            Self::Vhd => "vhd",
-            Self::Vhdx => "vhdx",
-            Self::Ova => "ova",
-            Self::Gcp => "gcp",
-            Self::VagrantLibvirt => "vagrant-libvirt",
-            Self::Iso => "iso",
-            Self::ConfigDisk => "config-disk",
-            Self::Layers => "layers",
-            Self::Overlay => "overlay",
-            Self::OsList => "os-list",
-            Self::Libvirt => "libvirt",
-        }
+        self.into_str()
     }
 
     pub const fn description(self) -> &'static str {
@@ -318,8 +300,11 @@ impl std::str::FromStr for ImageFormat {
 }
 
 /// The firmware that boots an image.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, strum::IntoStaticStr,
+)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum Firmware {
     /// The board's standard firmware: UEFI on a VM, the native firmware on a Raspberry Pi.
     Uefi,
@@ -332,10 +317,7 @@ impl Firmware {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Uefi => "uefi",
-            Self::Hybrid => "hybrid",
-        }
+        self.into_str()
     }
 
     /// Whether this is the board's standard firmware.
@@ -386,8 +368,11 @@ impl fmt::Display for Suite {
 }
 
 /// A component of Debian's archive (Debian Policy 2.2).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, strum::IntoStaticStr,
+)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum ArchiveComponent {
     Main,
     Contrib,
@@ -406,12 +391,7 @@ impl ArchiveComponent {
 
     /// Returns the name used in the archive.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Main => "main",
-            Self::Contrib => "contrib",
-            Self::NonFree => "non-free",
-            Self::NonFreeFirmware => "non-free-firmware",
-        }
+        self.into_str()
     }
 }
 

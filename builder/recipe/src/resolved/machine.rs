@@ -43,8 +43,11 @@ impl FromStr for Machine {
 }
 
 /// A kind of board.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, strum::IntoStaticStr,
+)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum Board {
     /// A virtual machine, PC or server with a GPT disk: amd64, arm64.
     Vm,
@@ -58,10 +61,7 @@ impl Board {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Vm => "vm",
-            Self::RaspberryPi => "raspberry-pi",
-        }
+        self.into_str()
     }
 
     /// Returns the supported architectures, default first.

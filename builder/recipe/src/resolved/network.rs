@@ -236,8 +236,9 @@ pub enum PassphraseSource {
 }
 
 /// The security protocol of a wireless network.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum WifiSecurity {
     /// WPA2-Personal.
     Wpa2,
@@ -252,10 +253,6 @@ impl WifiSecurity {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Wpa2 => "wpa2",
-            Self::Wpa2Wpa3 => "wpa2-wpa3",
-            Self::Wpa3 => "wpa3",
-        }
+        self.into_str()
     }
 }

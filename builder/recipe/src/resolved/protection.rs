@@ -32,8 +32,21 @@ pub struct BootKeyFiles {
 }
 
 /// The encryption of a node's state partition, and how it is unlocked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    strum::IntoStaticStr,
+)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum Encryption {
     #[default]
     No,
@@ -46,11 +59,7 @@ impl Encryption {
 
     /// Returns the name used in recipes.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::No => "no",
-            Self::Key => "key",
-            Self::Tpm2 => "tpm2",
-        }
+        self.into_str()
     }
 
     pub const fn is_off(&self) -> bool {

@@ -5,8 +5,9 @@ use imgbuild_base::TreePath;
 use serde::Serialize;
 
 /// The interval of a recurring task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
+#[serde(into = "&'static str")]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum Period {
     Never,
     /// At the beginning of each hour.
@@ -33,12 +34,7 @@ impl Period {
     /// Returns the name used in recipes. All except `never` are also systemd calendar expressions
     /// (systemd.time(7)).
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Never => "never",
-            Self::Hourly => "hourly",
-            Self::Daily => "daily",
-            Self::Weekly => "weekly",
-        }
+        self.into_str()
     }
 }
 

@@ -30,7 +30,8 @@ const PROTOCOLS: [(&str, u8); 16] = [
 ];
 
 /// A transport protocol that has ports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(const_into_str, serialize_all = "kebab-case")]
 pub enum Protocol {
     Tcp,
     Udp,
@@ -42,11 +43,7 @@ impl Protocol {
 
     /// Returns the name used by recipes and nftables.
     pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Tcp => "tcp",
-            Self::Udp => "udp",
-            Self::Sctp => "sctp",
-        }
+        self.into_str()
     }
 }
 
