@@ -181,7 +181,7 @@ fn interview(dir: &Path, flags: &str, answers: &[&str]) -> String {
     writeln!(input, "{}", answers.join("\n")).unwrap();
     let output = script.wait_with_output().unwrap();
     drop(input);
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    let printed = String::from_utf8_lossy_owned(output.stdout);
     assert!(output.status.success(), "{printed}");
     // Raw parse errors from the standard library must not leak through.
     for raw in ["invalid digit", "invalid IP address syntax"] {
@@ -390,7 +390,7 @@ fn validates_flags_before_prompting() {
         .stdin(Stdio::null())
         .output()
         .unwrap();
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    let printed = String::from_utf8_lossy_owned(output.stdout);
     assert_eq!(output.status.code(), Some(3), "{printed}");
     assert_says(&printed, &["10.4.0.1"]);
     assert!(!printed.contains("Cluster name"), "{printed}");

@@ -146,7 +146,7 @@ fn reports_timestamps_that_yield_invalid_certificates() {
     let home = Small::new();
     let in_1980 = |args: &[&str]| {
         let output = run(home.imgbuild(args).env("SOURCE_DATE_EPOCH", "315532800"));
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert_says(&printed, &["1980-01-01", "unset SOURCE_DATE_EPOCH"]);
         output.status.code()
     };

@@ -166,7 +166,7 @@ fn warns_about_the_secret_of_a_different_cluster() {
     let fingerprint = home.fingerprint();
     fs_err::copy(other.join("home.secret"), home.join("home.secret")).unwrap();
     let output = run(&mut home.imgbuild(&["pki", "home.toml"]));
-    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+    let reported = String::from_utf8_lossy_owned(output.stderr);
     assert_says(
         &reported,
         &["warning", "another cluster's secret", &fingerprint],
@@ -184,7 +184,7 @@ fn warns_about_loose_permissions_and_suggests_chmod() {
     let shared = std::fs::Permissions::from_mode(0o644);
     fs_err::set_permissions(&secret, shared).unwrap();
     let output = run(&mut home.build());
-    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+    let reported = String::from_utf8_lossy_owned(output.stderr);
     let command = reported
         .lines()
         .find_map(|line| line.split_once("run chmod"));
@@ -301,7 +301,7 @@ fn git_ignores_secrets_images_and_admin_bundles() {
         "new.toml",
     ];
     let output = run(&mut home.imgbuild(&init));
-    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+    let reported = String::from_utf8_lossy_owned(output.stderr);
     assert!(output.status.success(), "{reported}");
     assert_says(&reported, &["new.secret", "`*.secret`", ".gitignore"]);
     must(&mut home.build());

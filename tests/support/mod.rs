@@ -91,14 +91,14 @@ pub fn must_within(command: &mut Command, timeout: Duration) -> String {
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr)
     );
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    String::from_utf8_lossy_owned(output.stdout)
 }
 
 /// Runs a command that must fail with this exit code and returns its standard error.
 #[track_caller]
 pub fn must_fail(command: &mut Command, code: i32) -> String {
     let output = run(command);
-    let error = String::from_utf8_lossy(&output.stderr).into_owned();
+    let error = String::from_utf8_lossy_owned(output.stderr);
     assert_eq!(
         output.status.code(),
         Some(code),
@@ -109,7 +109,7 @@ pub fn must_fail(command: &mut Command, code: i32) -> String {
 
 /// Timeout for a single command, over three times what the slowest one needs. Reporting a hung
 /// command by name is more useful than letting the whole gate time out.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// Runs a command. Panics if it is not installed or times out.
 #[track_caller]

@@ -78,10 +78,7 @@ pub fn top_level_uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError>
 }
 
 fn relative_path(file: &Path, root: &Path) -> String {
-    file.strip_prefix(root)
-        .unwrap_or(file)
-        .display()
-        .to_string()
+    file.trim_prefix(root).display().to_string()
 }
 
 /// A module's file and the paths used in its code.

@@ -116,6 +116,7 @@ fn signed_bytes(kind: &str, payload: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn key() -> SigningKey {
         let pair = minisign::KeyPair::generate_unencrypted_keypair(minisign::KeyAlgorithm::Ed25519)
@@ -140,12 +141,12 @@ mod tests {
         let line = Envelope::seal(b"{}", Some(&key)).to_line().unwrap();
         let open = |key: &SigningKey| Envelope::open(line.as_bytes(), Some(&key.public()));
         assert_eq!(open(&key).unwrap(), b"{}");
-        assert!(matches!(open(&other), Err(EnvelopeError::Unsigned(_))));
+        assert_matches!(open(&other), Err(EnvelopeError::Unsigned(_)));
         let changed = line.replace(&STANDARD.encode("{}"), &STANDARD.encode("[]"));
-        assert!(matches!(
+        assert_matches!(
             Envelope::open(changed.as_bytes(), Some(&key.public())),
             Err(EnvelopeError::Unsigned(_))
-        ));
+        );
         assert_eq!(Envelope::open(changed.as_bytes(), None).unwrap(), b"[]");
     }
 
@@ -164,10 +165,7 @@ mod tests {
         let line = Envelope::seal(b"{}", None).to_line().unwrap();
         assert_eq!(Envelope::open(line.as_bytes(), None).unwrap(), b"{}");
         let strict = Envelope::open(line.as_bytes(), Some(&key().public()));
-        assert!(matches!(strict, Err(EnvelopeError::Unsigned(_))));
-        assert!(matches!(
-            Envelope::open(b"{}", None),
-            Err(EnvelopeError::Format(_))
-        ));
+        assert_matches!(strict, Err(EnvelopeError::Unsigned(_)));
+        assert_matches!(Envelope::open(b"{}", None), Err(EnvelopeError::Format(_)));
     }
 }

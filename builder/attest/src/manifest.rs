@@ -205,16 +205,17 @@ impl Manifest {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn unsupported_version_is_distinguished_from_corruption() {
-        assert!(matches!(
+        assert_matches!(
             Manifest::read(br#"{"version": 3, "new": true}"#),
             Err(ManifestError::Version(3))
-        ));
+        );
         for damaged in [&b"{}"[..], b"", br#"{"version": 1}"#] {
             let error = Manifest::read(damaged);
-            assert!(matches!(error, Err(ManifestError::Format(_))));
+            assert_matches!(error, Err(ManifestError::Format(_)));
         }
     }
 }

@@ -266,6 +266,7 @@ impl PublicKey {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     fn pair() -> (SigningKey, PublicKey) {
         let pair = minisign::KeyPair::generate_unencrypted_keypair(KeyAlgorithm::Ed25519).unwrap();
@@ -304,16 +305,17 @@ mod tests {
         for more in ["\n", "x", "x\n", "\n\n", "\0"] {
             let longer = format!("{signature}{more}");
             let refused = public.check(b"content", &longer);
-            assert!(
-                matches!(refused, Err(SignatureError::Format(_))),
+            assert_matches!(
+                refused,
+                Err(SignatureError::Format(_)),
                 "{more:?}: {refused:?}"
             );
         }
         let (_, other) = pair();
-        assert!(matches!(
+        assert_matches!(
             other.check(b"content", &signature),
             Err(SignatureError::Key { .. })
-        ));
+        );
         assert!(public.verify_bare(b"x", &key.sign_bare(b"x")));
         assert!(!public.verify_bare(b"y", &key.sign_bare(b"x")));
     }
@@ -330,10 +332,10 @@ mod tests {
             SigningKey::read(&text, None).unwrap_err(),
             SigningKeyError::Passphrase
         );
-        assert!(matches!(
+        assert_matches!(
             SigningKey::read(&text, Some("wrong")),
             Err(SigningKeyError::Secret(_))
-        ));
+        );
         let key = SigningKey::read(&text, Some("word")).unwrap();
         let signature = key.sign(b"content", "comment");
         assert!(key.public().check(b"content", &signature).is_ok());
@@ -366,12 +368,9 @@ mod tests {
     #[test]
     fn rejects_malformed_keys() {
         for text in ["", "x", "untrusted comment: x\nAAAA"] {
-            assert!(matches!(
-                PublicKey::read(text),
-                Err(SigningKeyError::Public(_))
-            ));
+            assert_matches!(PublicKey::read(text), Err(SigningKeyError::Public(_)));
             let error = SigningKey::read(text, None).unwrap_err();
-            assert!(matches!(error, SigningKeyError::Secret(_)), "{error}");
+            assert_matches!(error, SigningKeyError::Secret(_));
         }
     }
 
@@ -382,7 +381,7 @@ mod tests {
         let (rest, last) = text.trim_end().rsplit_once('\n').unwrap();
         let short = format!("{rest}\n{}\n", &last[..56]);
         let error = public.check(b"content", &short).unwrap_err();
-        assert!(matches!(error, SignatureError::Format(_)), "{error}");
+        assert_matches!(error, SignatureError::Format(_));
     }
 
     proptest! {

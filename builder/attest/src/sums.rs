@@ -85,6 +85,7 @@ impl FromStr for Sums {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     #[test]
     fn round_trips() {
@@ -100,11 +101,11 @@ mod tests {
         let one = Digest::of(b"1");
         let parse = |text: String| text.parse::<Sums>();
         let line = parse(format!("{one} a"));
-        assert!(matches!(line, Err(SumsError::Line { line: 1, .. })));
+        assert_matches!(line, Err(SumsError::Line { line: 1, .. }));
         let path = parse(format!("{one}  a\n{one}  ../a"));
-        assert!(matches!(path, Err(SumsError::Path { line: 2, .. })));
+        assert_matches!(path, Err(SumsError::Path { line: 2, .. }));
         let twice = parse(format!("{one}  a\n{one}  a"));
-        assert!(matches!(twice, Err(SumsError::Twice { line: 2, .. })));
+        assert_matches!(twice, Err(SumsError::Twice { line: 2, .. }));
     }
 
     proptest! {

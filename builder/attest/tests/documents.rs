@@ -12,6 +12,7 @@ use imgbuild_attest::{FileRecord, Material, ReleasePath, json};
 use imgbuild_base::{Arch, Digest, Epoch};
 use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::process::Command;
 
 const EPOCH: Epoch = Epoch::from_u32(1_795_188_554);
@@ -177,11 +178,8 @@ fn schema_rejects_an_invalid_sbom() {
 #[test]
 fn rejects_other_sbom_formats() {
     let text = json(&bom()).unwrap().replace("\"1.6\"", "\"1.4\"");
-    assert!(matches!(
-        Bom::read(text.as_bytes()),
-        Err(BomError::Format(_))
-    ));
-    assert!(matches!(Bom::read(b"{}"), Err(BomError::Json(_))));
+    assert_matches!(Bom::read(text.as_bytes()), Err(BomError::Format(_)));
+    assert_matches!(Bom::read(b"{}"), Err(BomError::Json(_)));
 }
 
 fn statement() -> Statement {
@@ -305,8 +303,8 @@ fn provenance_round_trips() {
         Some(Digest::of(b"manifest.json"))
     );
     let other = text.replace("slsa.dev/provenance/v1", "slsa.dev/provenance/v2");
-    assert!(matches!(
+    assert_matches!(
         Statement::read(other.as_bytes()),
         Err(StatementError::Type { .. })
-    ));
+    );
 }

@@ -35,7 +35,7 @@ impl FromStr for VersionPattern {
     fn from_str(text: &str) -> Result<Self, VersionPatternError> {
         // Debian Policy 5.6.12.
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || ".+-~:".contains(c);
-        let start = text.strip_suffix('*').unwrap_or(text);
+        let start = text.trim_suffix('*');
         if text.is_empty() || !start.chars().all(is_allowed) {
             return Err(VersionPatternError(text.to_owned()));
         }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 /// Grace period for new objects, whose record may not have been uploaded yet.
-const UPLOAD_GRACE_PERIOD: Duration = Duration::from_secs(24 * 3600);
+const UPLOAD_GRACE_PERIOD: Duration = Duration::from_hours(24);
 
 /// Usage statistics of a cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

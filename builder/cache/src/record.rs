@@ -82,9 +82,7 @@ pub(crate) fn verify_and_decode(
 pub(crate) fn referenced_objects(text: &[u8]) -> Vec<String> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let record = serde_json::from_slice::<CacheRecord>(line);
-    let outputs = record
-        .map(|record| record.result.outputs)
-        .unwrap_or_default();
+    let outputs = record.map_or_default(|record| record.result.outputs);
     outputs
         .values()
         .map(|output| output.digest.to_string())

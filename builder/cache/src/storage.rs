@@ -26,7 +26,7 @@ const STALL: Duration = Duration::from_secs(10);
 /// of an hour, so a slower cache is not worth using.
 const MIN_BYTES_PER_INTERVAL: usize = 640 << 10;
 /// Timeout for uploading an object.
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(600);
+const UPLOAD_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// An error downloading or uploading a file.
 #[derive(Debug, thiserror::Error)]

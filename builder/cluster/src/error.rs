@@ -245,12 +245,11 @@ impl Classified for ComposeNodeError {
 }
 
 fn zone_suggestion(zone: &TimeZone, near: &Option<String>) -> String {
-    near.as_ref().map_or_else(String::new, |place| {
-        format!(": did you mean \"{}/{place}\"?", zone.area())
-    })
+    near.as_ref()
+        .map_or_default(|place| format!(": did you mean \"{}/{place}\"?", zone.area()))
 }
 
 fn file_suffix(file: &Option<String>) -> String {
     file.as_ref()
-        .map_or_else(String::new, |file| format!(" of the file {file}"))
+        .map_or_default(|file| format!(" of the file {file}"))
 }

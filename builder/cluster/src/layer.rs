@@ -267,20 +267,21 @@ pub(crate) fn plain_path(path: &TreePath, what: &'static str) -> Result<String, 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn adding_an_existing_path_is_a_collision() {
         let mut layer = LayerTree::new(Epoch::ZERO);
         layer.add_directory("root", 0o700, Owner::ROOT).unwrap();
         layer.add_text("root/a", "x".into()).unwrap();
-        assert!(matches!(
+        assert_matches!(
             layer.add_text("root/a", "y".into()),
             Err(ComposeNodeError::Collision(_))
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             layer.add_text("root/a/b", "y".into()),
             Err(ComposeNodeError::Collision(_))
-        ));
+        );
         let tree = layer.into_tree();
         assert_eq!(tree.at("root").unwrap().meta.mode, 0o700);
     }
@@ -305,10 +306,7 @@ mod tests {
         let plain = |text: &str| plain_path(&TreePath::new(text).unwrap(), "x");
         assert_eq!(plain("usr/local/bin").unwrap(), "/usr/local/bin");
         for bad in ["a b", "a%b", "a$b", "a\"b", "ä"] {
-            assert!(
-                matches!(plain(bad), Err(ComposeNodeError::Path(_, "x"))),
-                "{bad}"
-            );
+            assert_matches!(plain(bad), Err(ComposeNodeError::Path(_, "x")), "{bad}");
         }
     }
 }

@@ -103,7 +103,7 @@ fn hash_sections(node: &Node, contents: &ContentResolver<'_>) -> Result<Digest, 
             UnitAction::Mask => "mask".to_owned(),
         };
         let text = unit.action.content().map(|text| contents.resolve(text));
-        let text = text.transpose()?.map(|data| data.bytes).unwrap_or_default();
+        let text = text.transpose()?.map_or_default(|data| data.bytes);
         hasher.field(unit.name.as_str()).field(action).field(text);
     }
     Ok(hasher.finish())

@@ -35,7 +35,7 @@ pub fn find_unread_vars(
         ranges.map(move |range| Some(command[range].as_bytes().to_vec()))
     });
     for template in recipe.templates().into_iter().map(read).chain(expressions) {
-        let text = template.map(|text| String::from_utf8_lossy(&text).into_owned());
+        let text = template.map(String::from_utf8_lossy_owned);
         let Some((text, names)) = text.as_ref().zip(text.as_deref().and_then(list_read_vars))
         else {
             return Vec::new();

@@ -255,7 +255,7 @@ impl<'a> IndexRecord<'a> {
                 "Multi-Arch" => record.multi_arch = value,
                 "Source" => record.source = value.split(' ').next().unwrap_or(value),
                 // Flat repositories prefix the path with `./`.
-                "Filename" => record.filename = value.strip_prefix("./").unwrap_or(value),
+                "Filename" => record.filename = value.trim_prefix("./"),
                 "Size" => size = Some(value.parse().map_err(|_| bad("Size", value))?),
                 "SHA256" => sha256 = Some(value.parse().map_err(|_| bad("SHA256", value))?),
                 _ => {}

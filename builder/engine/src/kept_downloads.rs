@@ -10,7 +10,7 @@ use std::time::Duration;
 const WORKSPACE: StepKind = StepKind::known("downloads");
 
 /// The file at a URL may change, so an older copy is not reused.
-const MAX_AGE: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_AGE: Duration = Duration::from_hours(24);
 
 /// A locked directory for the downloads of one task.
 #[derive(Debug)]

@@ -104,6 +104,7 @@ mod tests {
     use super::*;
     use crate::binaries::{BinaryOrigin, PROGRAMS};
     use crate::elf::tests::program;
+    use std::assert_matches;
     use std::collections::BTreeMap;
 
     fn binaries(is_static: bool) -> EtcdBinaries {
@@ -135,9 +136,9 @@ mod tests {
     #[test]
     fn binaries_must_be_static_and_match_the_architecture() {
         let error = made(false, Arch::Arm64).unwrap_err();
-        assert!(matches!(error, ContainerError::Dynamic(_)), "{error}");
+        assert_matches!(error, ContainerError::Dynamic(_));
         let error = made(true, Arch::Amd64).unwrap_err();
-        assert!(matches!(error, ContainerError::Arch { .. }), "{error}");
+        assert_matches!(error, ContainerError::Arch { .. });
     }
 
     /// The node's podman configuration uses the same names as this module.

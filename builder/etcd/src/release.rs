@@ -291,6 +291,7 @@ mod tests {
     use super::*;
     use crate::elf::tests::program;
     use proptest::prelude::*;
+    use std::assert_matches;
     use tar::EntryType;
 
     const TOP: &str = "etcd-v3.6.16-linux-arm64";
@@ -342,7 +343,7 @@ mod tests {
         ]);
         let binaries = lock(&bytes).unpack(Arch::Arm64, &bytes).unwrap();
         assert_eq!(binaries.iter().count(), 3);
-        assert!(matches!(binaries.origin(), BinaryOrigin::Release { .. }));
+        assert_matches!(binaries.origin(), BinaryOrigin::Release { .. });
     }
 
     #[test]
@@ -354,8 +355,9 @@ mod tests {
         ] {
             let bytes = archive(&[(name, kind)]);
             let result = lock(&bytes).unpack(Arch::Arm64, &bytes).map(|_| ());
-            assert!(
-                matches!(result, Err(EtcdReleaseError::Archive { .. })),
+            assert_matches!(
+                result,
+                Err(EtcdReleaseError::Archive { .. }),
                 "{name}: {result:?}"
             );
         }
@@ -368,23 +370,17 @@ mod tests {
             .unpack(Arch::Arm64, &bytes)
             .map(|_| ())
             .unwrap_err();
-        assert!(matches!(error, EtcdReleaseError::Digest { .. }), "{error}");
+        assert_matches!(error, EtcdReleaseError::Digest { .. });
         let error = lock(&bytes)
             .unpack(Arch::Amd64, &bytes)
             .map(|_| ())
             .unwrap_err();
-        assert!(
-            matches!(error, EtcdReleaseError::Unpinned { .. }),
-            "{error}"
-        );
+        assert_matches!(error, EtcdReleaseError::Unpinned { .. });
         let error = lock(&bytes)
             .unpack(Arch::Armhf, &bytes)
             .map(|_| ())
             .unwrap_err();
-        assert!(
-            matches!(error, EtcdReleaseError::NoArchive(Arch::Armhf)),
-            "{error}"
-        );
+        assert_matches!(error, EtcdReleaseError::NoArchive(Arch::Armhf));
         assert!(error.to_string().contains("source = \"build\""));
     }
 
@@ -408,9 +404,9 @@ mod tests {
         assert_eq!(found.archives, [(Arch::Arm64, digest)].into());
 
         let error = get(&[Arch::Amd64], &upstream).unwrap_err();
-        assert!(matches!(error, EtcdReleaseError::Sums { .. }), "{error}");
+        assert_matches!(error, EtcdReleaseError::Sums { .. });
         let error = get(&[Arch::Armhf], &upstream).unwrap_err();
-        assert!(matches!(error, EtcdReleaseError::NoArchive(_)), "{error}");
+        assert_matches!(error, EtcdReleaseError::NoArchive(_));
         let error = get(
             &[Arch::Arm64],
             &ReleaseMirrors::from_bases(["http://[::1]/"]),

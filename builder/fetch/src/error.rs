@@ -7,7 +7,7 @@ use std::time::Duration;
 /// A failure at one location.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum MirrorFault {
-    #[error("the server returned {code}{}", reason.as_deref().map(|it| format!(" {it}")).unwrap_or_default())]
+    #[error("the server returned {code}{}", reason.as_deref().map_or_default(|it| format!(" {it}")))]
     Status {
         /// The status code (RFC 9110, section 15).
         code: u16,
@@ -17,7 +17,7 @@ pub enum MirrorFault {
     /// Status 429, or 503 with `Retry-After`.
     #[error(
         "the server is rate-limiting requests (status {code}){}",
-        retry_after.map(|wait| format!(" and asks to retry after {} s", wait.as_secs())).unwrap_or_default()
+        retry_after.map_or_default(|wait| format!(" and asks to retry after {} s", wait.as_secs()))
     )]
     Throttled {
         code: u16,

@@ -22,8 +22,6 @@ impl ScopedHeaders {
         let found = all
             .iter()
             .rfind(|(prefix, _)| url.as_str().starts_with(*prefix));
-        found
-            .map(|(_, headers)| headers.clone())
-            .unwrap_or_default()
+        found.map_or_default(|(_, headers)| headers.clone())
     }
 }

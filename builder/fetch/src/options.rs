@@ -46,8 +46,8 @@ impl Default for FetchOptions {
             slowest: 1 << 10,
             retries: 3,
             pause: Duration::from_secs(1),
-            patience: Duration::from_secs(600),
-            outage: Duration::from_secs(60),
+            patience: Duration::from_mins(10),
+            outage: Duration::from_mins(1),
             user_agent: concat!("imgbuild/", env!("CARGO_PKG_VERSION")).to_owned(),
             registries: RegistryPaths::new(|name| std::env::var_os(name)),
         }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 const CONNECTIONS: usize = 2;
 
 /// Cap on the exponential backoff. `Retry-After` may exceed it.
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_mins(1);
 
 /// Throttle state for each server.
 #[derive(Default)]
@@ -207,7 +207,7 @@ mod tests {
     fn concurrent_refusals_count_as_one_pause() {
         let (throttle, options) = (throttle(), FetchOptions::default());
         for _ in 0..8 {
-            throttle.record_refusal(429, Some(Duration::from_secs(300)), &options);
+            throttle.record_refusal(429, Some(Duration::from_mins(5)), &options);
         }
         assert_eq!(throttle.lock_state().streak, 1);
         assert!(throttle.reopens_at().is_some());
@@ -217,11 +217,7 @@ mod tests {
     async fn throttled_server_is_limited_to_two_connections() {
         let throttle = throttle();
         assert!(throttle.admit().await.unwrap().is_none());
-        throttle.record_refusal(
-            429,
-            Some(Duration::from_secs(300)),
-            &FetchOptions::default(),
-        );
+        throttle.record_refusal(429, Some(Duration::from_mins(5)), &FetchOptions::default());
         assert!(throttle.admit().await.is_err());
         end_pause(&throttle);
         let _permits = [

@@ -239,6 +239,7 @@ pub fn compress_zstd(archive: &[u8], level: u8) -> Result<Vec<u8>, CpioError> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
     use std::process::{Command, Stdio};
 
     fn sample() -> Tree {
@@ -306,15 +307,9 @@ mod tests {
     #[test]
     fn rejects_truncation_bad_header_and_bad_level() {
         let bytes = archive(&sample());
-        assert!(matches!(
-            read_newc(&bytes[..200]),
-            Err(CpioError::Truncated { .. })
-        ));
-        assert!(matches!(
-            read_newc(&[b'x'; 200]),
-            Err(CpioError::Header { at: 0 })
-        ));
-        assert!(matches!(compress_zstd(b"", 20), Err(CpioError::Level(20))));
+        assert_matches!(read_newc(&bytes[..200]), Err(CpioError::Truncated { .. }));
+        assert_matches!(read_newc(&[b'x'; 200]), Err(CpioError::Header { at: 0 }));
+        assert_matches!(compress_zstd(b"", 20), Err(CpioError::Level(20)));
     }
 
     #[test]

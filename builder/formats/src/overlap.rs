@@ -5,9 +5,9 @@ pub(crate) fn find_overlap(ranges: &[(u64, u64)]) -> Option<(usize, usize)> {
     let mut order: Vec<usize> = (0..ranges.len()).collect();
     order.sort_by_key(|&at| ranges[at]);
     order
-        .windows(2)
-        .find(|pair| ranges[pair[0]].1 >= ranges[pair[1]].0)
-        .map(|pair| (pair[0].min(pair[1]) + 1, pair[0].max(pair[1]) + 1))
+        .array_windows()
+        .find(|&&[first, second]| ranges[first].1 >= ranges[second].0)
+        .map(|&[first, second]| (first.min(second) + 1, first.max(second) + 1))
 }
 
 #[cfg(test)]

@@ -88,6 +88,7 @@ mod tests {
     use crate::gpt::Guid;
     use imgbuild_base::{ByteSize, Digest};
     use proptest::prelude::*;
+    use std::assert_matches;
 
     const SIZE: ByteSize = ByteSize::mib(8);
 
@@ -124,13 +125,13 @@ mod tests {
         // `read` checks the backup that the primary header points to, while `primary` ignores it.
         bytes[(8 << 20) - 512] ^= 1;
         assert_eq!(Partitions::primary(&bytes[..]).unwrap(), found);
-        assert!(matches!(
+        assert_matches!(
             Partitions::read(&bytes[..]),
             Err(PartitionsError::Gpt(GptError::Damaged {
                 copy: "backup",
                 ..
             }))
-        ));
+        );
 
         let table = mbr::MbrTable {
             signature: 1,
@@ -150,10 +151,10 @@ mod tests {
     #[test]
     fn reports_a_missing_table() {
         for bytes in [vec![], vec![0; 511], vec![0; 4096]] {
-            assert!(matches!(
+            assert_matches!(
                 Partitions::read(&bytes[..]),
                 Err(PartitionsError::Mbr(MbrError::NoSignature))
-            ));
+            );
         }
     }
 

@@ -111,6 +111,7 @@ fn chs_geometry(sectors: u64) -> (u16, u8, u8) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn geometry_matches_the_specification() {
@@ -160,6 +161,6 @@ mod tests {
             Epoch::ZERO,
             &mut io::Cursor::new(Vec::new()),
         );
-        assert!(matches!(error, Err(VhdWriteError::TooLarge(size)) if size == LARGEST + 1));
+        assert_matches!(error, Err(VhdWriteError::TooLarge(size)) if size == LARGEST + 1);
     }
 }

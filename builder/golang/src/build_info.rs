@@ -269,6 +269,7 @@ fn unquote_string(text: &str) -> Option<String> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     const LINES: &str = "path\texample.org/x\n\
         mod\texample.org/x\t(devel)\t\n\
@@ -328,10 +329,7 @@ mod tests {
     fn rejects_non_go_binaries_and_corrupt_sections() {
         let own = fs_err::read(std::env::current_exe().unwrap()).unwrap();
         assert_eq!(BuildInfo::of(&own), Err(BuildInfoError::NoSection));
-        assert!(matches!(
-            BuildInfo::of(b"#!/bin/sh"),
-            Err(BuildInfoError::Elf(_))
-        ));
+        assert_matches!(BuildInfo::of(b"#!/bin/sh"), Err(BuildInfoError::Elf(_)));
         let good = section("go1.26.10", LINES);
         for len in 0..good.len() {
             assert_eq!(
@@ -341,7 +339,7 @@ mod tests {
         }
         for bad in ["x", "=>\ta\n", "build\tx\n", "huh\tx\n"] {
             let error = BuildInfo::of_section(&section("go1", bad)).unwrap_err();
-            assert!(matches!(error, BuildInfoError::Line(_)), "{bad}: {error}");
+            assert_matches!(error, BuildInfoError::Line(_), "{bad}: {error}");
         }
     }
 

@@ -166,7 +166,7 @@ fn write_sources(compiler: &Compiler, request: &CompileRequest<'_>) -> Result<St
     };
     let inside = module.copy_into(&root)?;
     for (name, package) in &request.lock.programs {
-        let command = package.strip_prefix("./").unwrap_or(package);
+        let command = package.trim_prefix("./");
         check_command(&root.join(&inside), name, command)?;
     }
     Ok(format!("main/{}", inside.display()))

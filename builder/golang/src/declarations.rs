@@ -23,9 +23,7 @@ pub(crate) fn parse_declarations(source: &str) -> BTreeMap<String, Declaration> 
             continue;
         }
         let rest = rest.trim();
-        let group = rest
-            .strip_prefix('(')
-            .and_then(|rest| rest.strip_suffix(')'));
+        let group = rest.strip_circumfix('(', ')');
         for spec in split_statements(group.unwrap_or(rest)) {
             let (names, values) = spec.split_once('=').unwrap_or((spec, ""));
             let values = split_outside_brackets(values, |c, _| c == ',');

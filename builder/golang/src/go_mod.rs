@@ -123,6 +123,7 @@ pub(crate) fn split_words(line: &str) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn go_version_may_lack_a_patch_number() {
@@ -154,8 +155,6 @@ mod tests {
             ReplacementTarget::Directory("../my b".to_owned())
         );
         assert_eq!(module.version.as_deref(), Some("v1.0.0"));
-        assert!(
-            matches!(&module.target, ReplacementTarget::Module { path, .. } if path == "d.org/d")
-        );
+        assert_matches!(&module.target, ReplacementTarget::Module { path, .. } if path == "d.org/d");
     }
 }

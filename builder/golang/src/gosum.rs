@@ -134,6 +134,7 @@ impl<'de> Deserialize<'de> for GoSum {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     const ZERO: &str = "h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
     const ONE: &str = "h1:AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
@@ -154,19 +155,10 @@ mod tests {
     #[test]
     fn rejects_malformed_lines() {
         let parse = |text: &str| text.parse::<GoSum>();
-        assert!(matches!(
-            parse("a v1"),
-            Err(GoSumError::Line { line: 1, .. })
-        ));
-        assert!(matches!(
-            parse("\na v1 h1:x"),
-            Err(GoSumError::Hash { line: 2, .. })
-        ));
+        assert_matches!(parse("a v1"), Err(GoSumError::Line { line: 1, .. }));
+        assert_matches!(parse("\na v1 h1:x"), Err(GoSumError::Hash { line: 2, .. }));
         let text = format!("a v1 {ZERO}\na v1 {ONE}");
-        assert!(matches!(
-            parse(&text),
-            Err(GoSumError::Conflict { line: 2, .. })
-        ));
+        assert_matches!(parse(&text), Err(GoSumError::Conflict { line: 2, .. }));
     }
 
     proptest! {

@@ -320,6 +320,7 @@ mod tests {
     use super::*;
     use crate::dirhash::tests::zip_of;
     use crate::stall::StallTimeout;
+    use std::assert_matches;
     use std::io::{BufRead as _, BufReader, Write as _};
     use std::net::TcpListener;
     use std::time::Duration;
@@ -360,7 +361,7 @@ mod tests {
                 std::thread::spawn(move || {
                     for (at, piece) in body.chunks(1024).enumerate() {
                         if at >= pieces {
-                            std::thread::sleep(Duration::from_secs(60));
+                            std::thread::sleep(Duration::from_mins(1));
                         }
                         if stream.write_all(piece).is_err() {
                             return;
@@ -425,10 +426,7 @@ mod tests {
         let slow = downloaded(&proxy(Duration::from_secs(1), usize::MAX, 0)).unwrap();
         assert!(slow.status.success(), "{}", last_lines(&slow.stdout));
         let stalled = downloaded(&proxy(Duration::ZERO, 2, 0));
-        assert!(
-            matches!(stalled, Err(DownloadFailure::Silent(_))),
-            "{stalled:?}"
-        );
+        assert_matches!(stalled, Err(DownloadFailure::Silent(_)));
     }
 
     #[test]

@@ -39,7 +39,7 @@ struct PackageError {
 impl Package {
     fn read_file(&self, file: &str) -> String {
         let bytes = fs_err::read(self.dir.join(file)).unwrap_or_default();
-        String::from_utf8_lossy(&bytes).into_owned()
+        String::from_utf8_lossy_owned(bytes)
     }
 
     /// Returns the text of each file that is compiled.
@@ -99,9 +99,9 @@ impl Packages {
                 let mut names = parse_declarations(&source).into_keys();
                 let words: Vec<&str> = source.split(|c| !is_identifier(c)).collect();
                 names.any(|name| missing.contains(name.as_str()))
-                    || words
-                        .windows(2)
-                        .any(|pair| matches!(pair[0], "func" | "type") && missing.contains(pair[1]))
+                    || words.array_windows().any(|&[keyword, name]| {
+                        matches!(keyword, "func" | "type") && missing.contains(name)
+                    })
             })
         })
     }

@@ -11,7 +11,7 @@ const HASH_LEN: usize = 12;
 /// `v0.0.0-20240826202546-f6391c0de4c7` or `v1.2.4-0.20191109021931-daa7c04131f5`.
 pub(crate) fn commit_time(version: &str) -> Option<Epoch> {
     let (before, hash) = version.rsplit_once('-')?;
-    let hash = hash.strip_suffix("+incompatible").unwrap_or(hash);
+    let hash = hash.trim_suffix("+incompatible");
     if hash.len() != HASH_LEN || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
     }

@@ -129,7 +129,7 @@ mod tests {
     fn processor_time_counts_as_progress() {
         let mut command = Command::new("sh");
         let mut child = command.args(["-c", "while :; do :; done"]).spawn().unwrap();
-        let deadline = Instant::now() + Duration::from_secs(120);
+        let deadline = Instant::now() + Duration::from_mins(2);
         while read_cpu_time(&child) == Some(0) && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(20));
         }

@@ -143,7 +143,7 @@ mod tests {
     fn probe_distinguishes_a_running_guest_from_a_hung_one() {
         let dir = tempfile::tempdir().unwrap();
         let (code, _) = firmware::find_installed(Arch::Amd64).expect("ovmf is installed");
-        let patience = Duration::from_secs(120);
+        let patience = Duration::from_mins(2);
         let tcg = Accelerator::Tcg;
         assert!(run_guest(tcg, dir.path(), Path::new(code), patience).unwrap());
         // Firmware that only spins: `jmp $` at the reset vector.

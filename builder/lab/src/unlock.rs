@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 /// Name of the TPM socket in the machine's directory.
 pub(crate) const TPM_SOCKET: &str = "swtpm";
 /// Timeout for swtpm to start listening.
-const SWTPM_START_TIMEOUT: Duration = Duration::from_secs(60);
+const SWTPM_START_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Clone)]
 pub enum UnlockMethod {

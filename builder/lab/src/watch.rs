@@ -104,6 +104,7 @@ impl SharedWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::sync::mpsc::channel;
 
     fn healthy() -> Health {
@@ -137,7 +138,7 @@ mod tests {
         watch.set_powered(true);
         answer.send(healthy()).unwrap();
         questions.recv().unwrap();
-        assert!(matches!(watch.last_health(), Health::Silent(_)));
+        assert_matches!(watch.last_health(), Health::Silent(_));
         let unhealthy = Health::Unhealthy("no leader".to_owned());
         answer.send(unhealthy.clone()).unwrap();
         await_last(&watch, &unhealthy);

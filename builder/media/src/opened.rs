@@ -257,7 +257,7 @@ impl<S: Source> OpenedDisk<S> {
         let mut text = Vec::new();
         let reader = content.reader(&self.boot);
         reader.take(MAX_TEXT_LEN).read_to_end(&mut text)?;
-        Ok(Some(String::from_utf8_lossy(&text).into_owned()))
+        Ok(Some(String::from_utf8_lossy_owned(text)))
     }
 
     /// Computes the SHA-256 of a file on the boot partition.

@@ -34,7 +34,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// How long to look for a node, which may have just been switched on.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
+const SEARCH_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Moves the request's nodes. `given` has former names and addresses that no build has recorded.
 pub fn run(

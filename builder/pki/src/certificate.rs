@@ -222,6 +222,7 @@ pub(crate) fn parse_der(der: &[u8]) -> Result<X509Certificate<'_>, CertificateEr
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     #[test]
     fn requires_exactly_one_certificate_block() {
@@ -231,10 +232,7 @@ mod tests {
             Certificate::parse(&junk.repeat(2)),
             Err(CertificateError::Blocks(2))
         );
-        assert!(matches!(
-            Certificate::parse(junk),
-            Err(CertificateError::Der(_))
-        ));
+        assert_matches!(Certificate::parse(junk), Err(CertificateError::Der(_)));
     }
 
     proptest! {

@@ -225,6 +225,7 @@ fn gf_inverse(value: u8) -> u8 {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::assert_matches;
     use std::process::Command;
 
     fn parts(texts: &[&SecretPart]) -> Vec<SecretPart> {
@@ -252,7 +253,7 @@ mod tests {
                 }
                 Err(error) => {
                     assert!(chosen.len() < 3, "{error}");
-                    assert!(matches!(error, PartError::TooFew { .. }), "{error}");
+                    assert_matches!(error, PartError::TooFew { .. });
                 }
             }
         }

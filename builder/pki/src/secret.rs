@@ -158,7 +158,7 @@ impl ClusterSecret {
     /// Returns the 32 bytes, followed by the former secrets if there are any.
     pub(crate) fn encode(&self) -> Zeroizing<Vec<u8>> {
         let former = self.former().map(|_| serde_json::json!(self.list_former()));
-        let former = former.map(|list| list.to_string()).unwrap_or_default();
+        let former = former.map_or_default(|list| list.to_string());
         Zeroizing::new([self.bytes.as_slice(), former.as_bytes()].concat())
     }
 

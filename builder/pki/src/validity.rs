@@ -83,6 +83,7 @@ pub(crate) fn to_date_time(epoch: Epoch) -> OffsetDateTime {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn validity_is_backdated_by_one_day() {
@@ -99,9 +100,9 @@ mod tests {
     fn rejects_empty_and_overlong_periods() {
         let now = Epoch::from_u32(1_780_000_000);
         assert_eq!(Validity::starting(now, 0), Err(ValidityError::Empty(0)));
-        assert!(matches!(
+        assert_matches!(
             Validity::starting(now, 40_000),
             Err(ValidityError::TooLate(40_000, _))
-        ));
+        );
     }
 }

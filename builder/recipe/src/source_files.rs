@@ -58,7 +58,7 @@ impl ExtendsChain {
                 Some(file) if file.name == name => return Some(file),
                 Some(file) => start = file.padded.len() + 1,
                 None => {
-                    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+                    let text = text.trim_prefix('\u{feff}');
                     return Some(place.get_or_init(|| ChainFile {
                         name: name.to_owned(),
                         start,

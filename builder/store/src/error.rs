@@ -70,7 +70,7 @@ pub enum StoreError {
     },
     #[error(
         "expected {expected}{}, got {found} of {found_len} bytes: the data was discarded",
-        expected_len.map(|len| format!(" of {len} bytes")).unwrap_or_default()
+        expected_len.map_or_default(|len| format!(" of {len} bytes"))
     )]
     Mismatch {
         expected: Digest,
@@ -168,6 +168,7 @@ fn describe_roots(roots: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::io::Write as _;
 
     #[test]
@@ -176,7 +177,7 @@ mod tests {
         let mut full = fs_err::OpenOptions::new().write(true).open(path).unwrap();
         let refused = full.write_all(b"x").unwrap_err();
         let error = StoreError::io("writing", path, refused);
-        assert!(matches!(error, StoreError::Full { .. }), "{error:?}");
+        assert_matches!(error, StoreError::Full { .. });
         assert!(error.to_string().contains("/dev/full"), "{error}");
         assert_eq!(io::Error::from(error).kind(), io::ErrorKind::StorageFull);
     }

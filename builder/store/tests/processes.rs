@@ -7,6 +7,7 @@ use imgbuild_base::{Digest, Event, Events};
 use imgbuild_store::{
     ExpectedObject, StepKey, StepKind, StepOutput, StepResult, Store, StoreError,
 };
+use std::assert_matches;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -105,13 +106,10 @@ fn play(part: &str, path: &Path) {
             let object = store.read(&content).unwrap().unwrap();
             assert_eq!(&object.bytes()[..], b"content");
             let refused = store.put(b"more").unwrap_err();
-            assert!(
-                matches!(refused, StoreError::ReadOnly { .. }),
-                "{refused:?}"
-            );
+            assert_matches!(refused, StoreError::ReadOnly { .. });
             let beside = path.with_file_name("another");
             let refused = Store::open(&beside, &Events::none()).unwrap_err();
-            assert!(matches!(refused, StoreError::Denied { .. }), "{refused:?}");
+            assert_matches!(refused, StoreError::Denied { .. });
             assert!(refused.to_string().contains("--store"), "{refused}");
             ready();
         }
@@ -233,10 +231,7 @@ fn killed_builder() {
         forget: std::collections::BTreeSet::new(),
         dry_run: false,
     });
-    assert!(
-        matches!(refused, Err(StoreError::InUse { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(StoreError::InUse { .. }));
     child.kill().unwrap();
     child.wait().unwrap();
     drop(store.lock(&step(), "etcd").unwrap());
@@ -254,7 +249,7 @@ fn waiting() {
     let store = Store::open(directory.path(), &events).unwrap();
     let note = std::thread::scope(|scope| {
         scope.spawn(|| drop(store.lock(&step(), "etcd").unwrap()));
-        let note = notes.recv_timeout(Duration::from_secs(60));
+        let note = notes.recv_timeout(Duration::from_mins(1));
         child.kill().unwrap();
         note
     });

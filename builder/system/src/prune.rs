@@ -173,6 +173,7 @@ fn compile_glob(pattern: &str) -> Result<Glob, globset::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn last_matching_rule_wins() {
@@ -237,10 +238,7 @@ mod tests {
         );
         overlays.replace(own);
         let error = KeepRules::for_base(&overlays, PruneOptions::default()).unwrap_err();
-        assert!(
-            matches!(error, OverlayError::Line { line: 2, .. }),
-            "{error}"
-        );
+        assert_matches!(error, OverlayError::Line { line: 2, .. });
     }
 
     #[test]

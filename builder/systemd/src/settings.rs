@@ -14,9 +14,7 @@ static KNOWN: LazyLock<BTreeMap<(&str, &str), SettingForms>> = LazyLock::new(|| 
     let mut known: BTreeMap<(&str, &str), SettingForms> = BTreeMap::new();
     let mut inside: Vec<(&str, &str)> = Vec::new();
     for line in TABLE.lines().filter(|line| !line.starts_with('#')) {
-        let header = line
-            .strip_prefix('[')
-            .and_then(|rest| rest.strip_suffix(']'));
+        let header = line.strip_circumfix('[', ']');
         if let Some((file, sections)) = header.and_then(|header| header.split_once(' ')) {
             inside = sections.split(',').map(|section| (file, section)).collect();
             continue;

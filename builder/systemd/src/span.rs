@@ -13,7 +13,7 @@ pub(crate) fn is_span(text: &str) -> bool {
     if text == "infinity" {
         return true;
     }
-    let mut rest = text.strip_prefix('+').unwrap_or(text);
+    let mut rest = text.trim_prefix('+');
     if rest.is_empty() {
         return false;
     }

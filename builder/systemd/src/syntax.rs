@@ -65,9 +65,7 @@ fn parse_line(line: &str) -> Option<LineContent> {
     if line.is_empty() {
         return None;
     }
-    let section = line
-        .strip_prefix('[')
-        .and_then(|rest| rest.strip_suffix(']'));
+    let section = line.strip_circumfix('[', ']');
     if let Some(section) = section {
         return Some(LineContent::Section(section.to_owned()));
     }

@@ -97,7 +97,7 @@ pub(crate) fn find_problem(name: &str, form: &str, value: &str) -> Option<(Strin
             }
         };
     }
-    let path = value.strip_prefix('-').unwrap_or(value);
+    let path = value.trim_prefix('-');
     let is_good = match form {
         "command" => return command::find_problem(value),
         "calendar" => {
@@ -187,7 +187,7 @@ fn is_percent(text: &str) -> bool {
 
 fn is_size(text: &str) -> bool {
     let text = text.trim();
-    let text = text.strip_suffix('B').unwrap_or(text);
+    let text = text.trim_suffix('B');
     is_number(
         text.strip_suffix(['K', 'M', 'G', 'T', 'P', 'E'])
             .unwrap_or(text)
@@ -221,7 +221,7 @@ fn is_signal(text: &str) -> bool {
         "PIPE", "ALRM", "TERM", "STKFLT", "CHLD", "CONT", "STOP", "TSTP", "TTIN", "TTOU", "URG",
         "XCPU", "XFSZ", "VTALRM", "PROF", "WINCH", "IO", "PWR", "SYS",
     ];
-    let name = text.strip_prefix("SIG").unwrap_or(text);
+    let name = text.trim_prefix("SIG");
     let is_real_time = || {
         name.strip_prefix("RTM")
             .is_some_and(|rest| rest.starts_with(['I', 'A']))

@@ -195,7 +195,7 @@ fn analyze_unit(name: &str, text: &str) -> (bool, String) {
         .arg(&path)
         .output()
         .expect("systemd-analyze of Debian's package systemd");
-    let output = String::from_utf8_lossy(&ran.stderr).into_owned();
+    let output = String::from_utf8_lossy_owned(ran.stderr);
     let ignored = output.to_ascii_lowercase().contains("ignor");
     (!ignored && ran.status.success(), output)
 }
@@ -386,10 +386,7 @@ fn table_covers_every_systemd_setting() {
     let mut section = "";
     let mut count = 0;
     for line in items.lines() {
-        if let Some(name) = line
-            .strip_prefix('[')
-            .and_then(|rest| rest.strip_suffix(']'))
-        {
+        if let Some(name) = line.strip_circumfix('[', ']') {
             section = name;
         } else if let Some((key, _)) = line.split_once('=') {
             let kind = match section {

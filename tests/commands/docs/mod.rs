@@ -138,7 +138,7 @@ fn documented_exit_codes_match_the_program() {
         .collect::<Vec<_>>()
         .windows(2)
         .filter_map(|lines| {
-            let code = lines[0].strip_prefix("\\fB")?.strip_suffix("\\fR")?;
+            let code = lines[0].strip_circumfix("\\fB", "\\fR")?;
             Some((code.parse().ok()?, lines[1].replace("\\-", "-")))
         })
         .collect();

@@ -6,6 +6,7 @@ use crate::support::fixtures::inputs::sums;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, shared_scratch, tool};
 use serde_json::Value;
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -411,10 +412,7 @@ fn removes_stale_files_from_earlier_builds() {
     assert_eq!(renewed.len(), layers.len());
     let is_new = |layer: &&String| !layers.contains(layer);
     let changed: Vec<&String> = renewed.iter().filter(is_new).collect();
-    assert!(
-        matches!(changed[..], [own] if own.starts_with("20-")),
-        "{changed:?}"
-    );
+    assert_matches!(changed[..], [own] if own.starts_with("20-"));
     // A different timestamp changes the contents of every file, and therefore its name.
     let mut later = build(&recipe, &out, "qcow2-thin");
     must(later.env("SOURCE_DATE_EPOCH", "1800000000"));

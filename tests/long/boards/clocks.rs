@@ -55,7 +55,7 @@ fn rotates_the_ca_with_clocks_at_1970_and_2099() {
     assert_says(&status(), &["the clock of etcd-2", late]);
     // Until etcd-2 has its certificates, failing handshakes keep every emulated processor busy.
     let mut renew = operate("renew", &["--keys", "--ca"]);
-    must_within(&mut renew, Duration::from_secs(3600));
+    must_within(&mut renew, Duration::from_hours(1));
     cluster.wait_healthy(&NODES, 120);
     cluster.quit();
 

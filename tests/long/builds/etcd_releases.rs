@@ -253,7 +253,7 @@ fn lock_reports_scripts_that_cannot_be_interpreted() {
     archive.sign(now() - 3600, now() + 86_400);
     let locked = || {
         let output = run(&mut lock(&recipe, &archive, &["--update", "zlib1g"]));
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert!(output.status.success(), "{printed}");
         printed
     };

@@ -90,8 +90,8 @@ impl Case {
             };
         }
         let output = run(command.current_dir(self.dir.path()));
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        let error = String::from_utf8_lossy(&output.stderr).into_owned();
+        let text = String::from_utf8_lossy_owned(output.stdout);
+        let error = String::from_utf8_lossy_owned(output.stderr);
         assert!(output.status.success(), "{text}{error}");
         format!("{text}{error}")
     }

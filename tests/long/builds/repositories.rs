@@ -143,7 +143,7 @@ fn pair(suite: &str, version: &str) -> (String, String) {
 fn locks_and_builds_third_party_packages() {
     let case = Case::new();
     let output = run(&mut lock(&case.recipe, &case.archive, &[]));
-    let output = String::from_utf8_lossy(&output.stderr).into_owned();
+    let output = String::from_utf8_lossy_owned(output.stderr);
     assert_says(
         &output,
         &[

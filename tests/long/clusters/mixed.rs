@@ -10,7 +10,7 @@ use std::time::Duration;
 
 const NODES: [&str; 3] = ["pc-0", "pc-1", "third"];
 const PI: &str = "image = { board = \"raspberry-pi\", arch = \"armhf\" }\n";
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Writes keys through each member in turn while `change` runs. Returns those that were acknowledged.
 fn write_during(cluster: &Cluster, prefix: &str, change: &mut Command) -> BTreeSet<String> {

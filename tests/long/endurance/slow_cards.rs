@@ -14,7 +14,7 @@ const QUOTA: u64 = 200 << 20;
 /// Bytes a second, in each direction.
 const RATE: u64 = 10_000_000;
 const LIMITS: ClientLimits = ClientLimits {
-    pause: Duration::from_secs(60),
+    pause: Duration::from_mins(1),
     lease: Duration::from_secs(10),
 };
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// Enough for a failover on a busy host.
-const MAX_OUTAGE: Duration = Duration::from_secs(300);
+const MAX_OUTAGE: Duration = Duration::from_mins(5);
 
 /// In bytes.
 #[derive(Clone, Copy, Default)]

@@ -29,7 +29,7 @@ fn dist() -> &'static Path {
         dist.arg(Path::new(env!("CARGO_TARGET_TMPDIR")).join("cross"));
         dist.env("NATIVE", imgbuild().get_program())
             .env("DIST_DIR", &dir);
-        must_within(&mut dist, Duration::from_secs(7200));
+        must_within(&mut dist, Duration::from_hours(2));
         dir
     })
 }
@@ -40,7 +40,7 @@ fn container_builds_on_arm64() {
     let work = scratch();
     container.arg(dist()).arg(work.path());
     let _slot = boot_slots::machine();
-    let printed = must_within(&mut container, Duration::from_secs(3600));
+    let printed = must_within(&mut container, Duration::from_hours(1));
     let expected = format!("aarch64\nimgbuild {VERSION}");
     assert!(printed.starts_with(&expected), "{printed}");
 }

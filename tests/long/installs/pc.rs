@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 pub(super) const ADDRESS: &str = "203.0.113.5";
 pub(super) const MAC: &str = "52:54:00:00:00:01";
 /// Enough for a boot or an installation without KVM, on a busy host.
-const TIMEOUT: Duration = Duration::from_secs(1200);
+const TIMEOUT: Duration = Duration::from_mins(20);
 
 pub(super) struct Pc {
     dir: tempfile::TempDir,

@@ -84,7 +84,7 @@ fn action_installs_imgbuild_from_an_archive() {
         run(&mut repository.push(&["--secret", &secret]))
     };
     let ran = push(sum.split_whitespace().next().unwrap());
-    let output = String::from_utf8_lossy(&ran.stdout).into_owned();
+    let output = String::from_utf8_lossy_owned(ran.stdout);
     assert!(ran.status.success(), "{output}");
     // The action must not use the binary on the host's PATH.
     assert!(

@@ -10,6 +10,7 @@ use crate::support::vm::power_cut::{
     BOOT_FILE_SYSTEM, BOOT_PARTITION, Cut, FILE_SYSTEM, PARTITION, SYSTEMD, await_console, cut_off,
 };
 use crate::support::{any_image, build, must, run, scratch, tool};
+use std::assert_matches;
 use std::path::Path;
 use std::process::Command;
 
@@ -241,8 +242,8 @@ fn check_disk(disk: &Path, length: u64, scratch: &Path) {
     );
     // Powering off leaves a journal to replay. After that, the file system must be clean.
     let replay = run(Command::new("e2fsck").args(["-f", "-p"]).arg(&state));
-    let text = String::from_utf8_lossy(&replay.stdout).into_owned();
-    assert!(matches!(replay.status.code(), Some(0 | 1)), "{text}");
+    let text = String::from_utf8_lossy_owned(replay.stdout);
+    assert_matches!(replay.status.code(), Some(0 | 1), "{text}");
     must(Command::new("e2fsck").args(["-f", "-n"]).arg(&state));
     let header = must(Command::new("dumpe2fs").arg("-h").arg(&state));
     let field = |name: &str| {

@@ -55,7 +55,7 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     // Three boots in a row, each of which can take seven minutes on a busy host.
     must_within(
         inputs.add_to(&mut nodes.imgbuild("upgrade 3.6.18")),
-        Duration::from_secs(3600),
+        Duration::from_hours(1),
     );
     for node in NODES {
         assert_says(&nodes.cluster.read_page(node, "/version"), &["\"3.6.18\""]);

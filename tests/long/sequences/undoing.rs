@@ -7,6 +7,7 @@ use crate::support::nodes::past::Past;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 const NODE: &str = "etcd-0";
@@ -104,7 +105,7 @@ impl Owner {
         let succeeds = |line: &&str| {
             let output = self.past.try_command(&format!("imgbuild {line} --yes"));
             eprintln!("$ {line}\n{}", String::from_utf8_lossy(&output.stderr));
-            assert!(matches!(output.status.code(), Some(0 | 9)), "{output:?}");
+            assert_matches!(output.status.code(), Some(0 | 9));
             output.status.success()
         };
         let used = commands.iter().position(succeeds).unwrap();

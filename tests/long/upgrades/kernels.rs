@@ -149,7 +149,7 @@ fn pi_upgrades_etcd_to_the_next_series_and_keeps_its_kernel() {
     let mut upgrade = node.command("upgrade");
     upgrade.current_dir(&dir).args(["3.7.2", "--yes"]);
     // This one command pins Go, compiles etcd and reboots an emulated Pi.
-    must_within(&mut upgrade, Duration::from_secs(3600));
+    must_within(&mut upgrade, Duration::from_hours(1));
     let version = cluster.read_page(NODE, "/version");
     assert_says(&version, &[r#""etcdserver":"3.7.2""#]);
     assert_eq!(node.kernel(), kernel);

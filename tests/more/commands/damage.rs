@@ -172,7 +172,7 @@ fn recreates_corrupt_objects_and_builds_identical_images() {
             inflict(path);
         }
         let done = run(&mut case.build());
-        let printed = String::from_utf8_lossy(&done.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(done.stderr);
         assert!(done.status.success(), "{printed}");
         assert_eq!(sums(&case.out()), good, "{printed}");
         for (((step, path), bytes), (damage, _)) in objects.iter().zip(&bytes).zip(damages) {
@@ -187,7 +187,7 @@ fn recreates_corrupt_objects_and_builds_identical_images() {
     }
     // After the repair, a build no longer warns.
     let done = run(&mut case.build());
-    let printed = String::from_utf8_lossy(&done.stderr).into_owned();
+    let printed = String::from_utf8_lossy_owned(done.stderr);
     assert!(
         done.status.success() && !printed.contains("damaged"),
         "{printed}"

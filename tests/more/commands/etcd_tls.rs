@@ -340,7 +340,7 @@ fn option_table_matches_etcd_help() {
     for name in known.iter().filter(|name| !named.contains(name)) {
         let output = run(Command::new(etcd_binaries().join("etcd"))
             .args([&format!("--{name}=\u{1}"), "--no-such-option"]));
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert!(
             !printed.contains(&format!("not defined: -{name}")),
             "{name}: {printed}"

@@ -292,7 +292,7 @@ fn signer(program: &Path) -> String {
     // Ignore the exit code. Verification fails because the host doesn't trust the signing CA.
     let words = ["verify", "-in", text(program)];
     let output = Command::new("osslsigncode").args(words).output().unwrap();
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    String::from_utf8_lossy_owned(output.stdout)
 }
 
 #[test]

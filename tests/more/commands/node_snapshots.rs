@@ -79,7 +79,7 @@ impl Member {
         if output.status.success() {
             Ok(())
         } else {
-            Err(String::from_utf8_lossy(&output.stderr).into_owned())
+            Err(String::from_utf8_lossy_owned(output.stderr))
         }
     }
 

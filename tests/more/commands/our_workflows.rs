@@ -28,7 +28,7 @@ fn scheduled_workflow_passes_lint_and_runs_every_long_group() {
         .collect();
     let main = fs_err::read_to_string(repository().join("tests/long/main.rs")).unwrap();
     let groups: Vec<&str> = (main.lines())
-        .filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'))
+        .filter_map(|line| line.strip_circumfix("mod ", ';'))
         .filter(|module| *module != "support")
         .collect();
     assert_eq!(listed, groups, "list the groups of tests/long in long.yml");

@@ -92,7 +92,7 @@ fn lists_and_issues_certificates() {
     let late = run(pki(&["client", "late", "--days", "1", "--out"])
         .arg(&clients)
         .env("SOURCE_DATE_EPOCH", epoch.to_string()));
-    let warning = String::from_utf8_lossy(&late.stderr).into_owned();
+    let warning = String::from_utf8_lossy_owned(late.stderr);
     assert!(
         late.status.success() && warning.contains("expired on"),
         "{warning}"

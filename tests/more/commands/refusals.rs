@@ -356,7 +356,7 @@ fn summary_shows_the_tolerance_of_an_even_number_of_members() {
         fs_err::write(&recipe, text).unwrap();
         let out = recipe.with_file_name("out");
         let output = run(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
-        let error = String::from_utf8_lossy(&output.stderr).into_owned();
+        let error = String::from_utf8_lossy_owned(output.stderr);
         assert!(output.status.success(), "{error}");
         assert!(!error.contains("members"), "{error}");
         let members = format!("of {count} members must be up");

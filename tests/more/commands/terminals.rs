@@ -106,7 +106,7 @@ fn on_a_terminal(dir: &Path, variables: &[(&str, &str)], line: &str) -> String {
     }
     command.env("LC_ALL", "C.UTF-8").env("TERM", "xterm");
     command.envs(variables.iter().copied());
-    String::from_utf8_lossy(&run(&mut command).stdout).into_owned()
+    String::from_utf8_lossy_owned(run(&mut command).stdout)
 }
 
 #[test]

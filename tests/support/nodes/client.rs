@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 /// The delay after each request, which leaves the nodes time for other work.
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The time that a cluster has to answer when the client starts or finishes, on a busy host.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_mins(5);
 const SMALL: usize = 700;
 const LARGE: usize = 20_000;
 
@@ -36,8 +36,8 @@ pub struct ClientLimits {
 impl ClientLimits {
     /// Allows for a leader that shuts down, an election, and a request in flight to a restarting member.
     pub const NO_OUTAGE: Self = Self {
-        pause: Duration::from_secs(60),
-        lease: Duration::from_secs(60),
+        pause: Duration::from_mins(1),
+        lease: Duration::from_mins(1),
     };
 
     pub const fn with_outage(seconds: u64) -> Self {

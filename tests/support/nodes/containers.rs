@@ -14,7 +14,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 /// The limit of each wait: a first boot on a busy host.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The disk and memory that nodes see.
 #[derive(Clone, Copy)]
@@ -274,7 +274,7 @@ fn read_pid(dir: &Path) -> Result<String, String> {
 #[track_caller]
 pub fn output(command: &mut Command) -> Result<String, String> {
     let output = run(command);
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    let printed = String::from_utf8_lossy_owned(output.stdout);
     if output.status.success() {
         Ok(printed)
     } else {

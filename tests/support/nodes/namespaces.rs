@@ -309,7 +309,7 @@ impl Machines {
         let deadline = Deadline::after_secs(300);
         loop {
             let output = run(&mut self.imgbuild("status"));
-            let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+            let printed = String::from_utf8_lossy_owned(output.stdout);
             if output.status.success() || is_acceptable(&printed) {
                 return;
             }

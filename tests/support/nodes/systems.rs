@@ -284,7 +284,7 @@ impl<'a> Node<'a> {
     /// Runs the update script and returns its output.
     pub fn update(&self, words: &[&str]) -> String {
         let output = self.run(&[&["/usr/local/lib/imgbuild/update"], words].concat());
-        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stdout);
         let wrong = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{}: {printed}{wrong}", self.name);
         printed

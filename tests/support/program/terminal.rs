@@ -22,6 +22,6 @@ pub fn run_on_terminal(command: &Command, answer: &str) -> (Option<i32>, String)
     let output = run(&mut shell);
     (
         output.status.code(),
-        String::from_utf8_lossy(&output.stdout).into_owned(),
+        String::from_utf8_lossy_owned(output.stdout),
     )
 }

@@ -15,7 +15,7 @@ pub const NODE: &str = "kubernetes-node=1.34.3";
 pub const ALL: &str = "kubernetes=1.34.3";
 const ADDRESS: &str = "10.40.0.1";
 /// Timeout for Kubernetes operations and for test jobs.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A running Kubernetes cluster, stopped on drop.
 pub struct Kubernetes {

@@ -61,7 +61,7 @@ pub fn boots_alone(recipe: &str, node: &str) {
 /// Maximum number of times that a board is power-cycled.
 const MAX_RESTARTS: u32 = 2;
 /// Total time allowed for all boots of a board. One boot takes about 220 CPU seconds.
-const BOOT_TIMEOUT: Duration = Duration::from_secs(1500);
+const BOOT_TIMEOUT: Duration = Duration::from_mins(25);
 
 /// Waits until a node on an emulated board is healthy. The Linux driver for the board's SD
 /// controller has a race that QEMU's DMA controller occasionally triggers (`bcm2835_finish_data` on

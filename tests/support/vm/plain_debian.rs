@@ -153,7 +153,7 @@ impl Plain {
     /// Returns the full console log.
     pub fn console(&self) -> String {
         let bytes = fs_err::read(self.dir.join("console.log")).unwrap_or_default();
-        String::from_utf8_lossy(&bytes).into_owned()
+        String::from_utf8_lossy_owned(bytes)
     }
 
     /// Whether the machine is still running.

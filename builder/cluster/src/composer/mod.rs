@@ -266,7 +266,7 @@ impl<'a> Composer<'a> {
         identity::add(&mut layer, self.recipe, node, self.secret, authority)?;
         network::add(&mut layer, self.recipe, node, &self.passphrases, below)?;
         let sshd = self.sshd_config(node)?;
-        let ssh_ports = sshd.as_ref().map(SshdConfig::ports).unwrap_or_default();
+        let ssh_ports = sshd.as_ref().map_or_default(SshdConfig::ports);
         network::firewall::add(&mut layer, self.recipe, node, ssh_ports)?;
         access::add(&mut layer, node, &self.issue_context(), below)?;
         accounts::add(&mut layer, &node.system.accounts)?;

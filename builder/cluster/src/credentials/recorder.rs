@@ -112,7 +112,7 @@ pub fn find_grant(
 
 fn name_secret(secret: &Secret, node: Option<&NodeName>) -> String {
     let owner = node.filter(|_| secret.per_node);
-    let owner = owner.map(|node| format!(" of {node}")).unwrap_or_default();
+    let owner = owner.map_or_default(|node| format!(" of {node}"));
     format!("{SECRET}{}{owner}", secret.name)
 }
 

@@ -19,7 +19,7 @@ pub(super) fn decode_template<'a>(name: &str, source: &'a [u8]) -> Result<&'a st
         return Err(refuse("the template is larger than 1 MiB"));
     }
     let text = std::str::from_utf8(source).map_err(|_| refuse("the template is not UTF-8 text"))?;
-    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
+    Ok(text.trim_prefix('\u{feff}'))
 }
 
 /// Reports a failure that depends on a secret's value.

@@ -77,7 +77,7 @@ pub(super) struct BoundedOutput(Vec<u8>);
 impl BoundedOutput {
     pub(super) fn into_text(self) -> String {
         // Templates write only strings, so nothing is lost.
-        String::from_utf8_lossy(&self.0).into_owned()
+        String::from_utf8_lossy_owned(self.0)
     }
 }
 

@@ -137,7 +137,7 @@ fn read_tokens(source: &str) -> Vec<SpannedToken<'_>> {
 /// than they do, so the expression keeps its meaning.
 fn unfold_literals(tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
     use Token as T;
-    let edits = tokens.windows(2).filter_map(|window| match window {
+    let edits = tokens.array_windows().filter_map(|window| match window {
         // The names of a loop, as in `for (key, value) in`.
         [(T::ParenClose, _), (T::Ident("in"), _)] => None,
         [(before, _), (operator, at)] => {
@@ -172,7 +172,6 @@ fn unfold_literals(tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
             );
             (is_literal && is_adapted).then_some((at.start..at.start, UNFOLDED))
         }
-        _ => None,
     });
     edits.collect()
 }

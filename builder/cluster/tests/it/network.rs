@@ -5,6 +5,7 @@ use imgbuild_base::{Arch, Classified as _, Kind, Tree};
 use imgbuild_cluster::{ComposeNodeError, Passphrase, Passphrases};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Board;
+use std::assert_matches;
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -171,10 +172,7 @@ fn wifi_node_requires_a_passphrase() {
             .build_node_layer(&recipe.nodes[0], &below())
             .unwrap_err()
     });
-    assert!(
-        matches!(error, ComposeNodeError::NoPassphrase(_)),
-        "{error}"
-    );
+    assert_matches!(error, ComposeNodeError::NoPassphrase(_));
 }
 
 #[test]

@@ -3,6 +3,7 @@ use crate::common::*;
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::{ComposeNodeError, LowerLayers};
 use imgbuild_recipe::{Recipe, load};
+use std::assert_matches;
 use std::fmt::Write as _;
 
 /// crypt(5) hash of `password` with an obviously fake salt.
@@ -147,9 +148,7 @@ mask = true
 fn replacing_a_packaged_unit_requires_replace() {
     let own =
         "[[unit]]\nname = \"ssh.service\"\ncontent = \"[Service]\\nExecStart=/bin/false\\n\"\n";
-    assert!(
-        matches!(refused(own), ComposeNodeError::UnitExists(name) if name.as_str() == "ssh.service")
-    );
+    assert_matches!(refused(own), ComposeNodeError::UnitExists(name) if name.as_str() == "ssh.service");
     let tree = layer(&format!("{own}replace = true\n"));
     let unit = text(&tree, "etc/systemd/system/ssh.service");
     assert_eq!(unit, "[Service]\nExecStart=/bin/false\n");

@@ -78,7 +78,7 @@ fn next_member<'a>(rest: &mut &'a [u8], total: usize) -> Result<(&'a str, &'a [u
         return Err(bad());
     }
     let name = field(0..16).ok_or_else(bad)?.trim_end();
-    let name = name.strip_suffix('/').unwrap_or(name);
+    let name = name.trim_suffix('/');
     let size: usize = field(48..58)
         .and_then(|text| text.trim_end().parse().ok())
         .ok_or_else(bad)?;

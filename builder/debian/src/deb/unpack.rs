@@ -72,7 +72,7 @@ fn read_control(member: &DebMember<'_>) -> Result<ControlMember, DebError> {
     for entry in archive.entries().map_err(failed)? {
         let mut entry = entry.map_err(failed)?;
         let name = decode_utf8(&entry.path_bytes())?;
-        let name = name.strip_prefix("./").unwrap_or(&name).to_owned();
+        let name = name.trim_prefix("./").to_owned();
         let file = ControlFile::named(&name);
         if file.is_none() && !matches!(name.as_str(), "control" | "conffiles") {
             continue;

@@ -372,6 +372,7 @@ pub(super) fn in_force(sig: &Signature, now: Epoch) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn parses_vendor_key_files() {
@@ -384,7 +385,7 @@ mod tests {
         assert_eq!(count(joined.as_bytes()), 1);
         for bad in ["", "<html>404</html>", BEGIN] {
             let read = Keyring::from_any(bad.as_bytes());
-            assert!(matches!(read, Err(KeyringError::Empty)), "{bad}");
+            assert_matches!(read, Err(KeyringError::Empty), "{bad}");
         }
     }
 }

@@ -257,7 +257,7 @@ impl DebianRelease {
             };
             let digest = digest.parse().map_err(|_| bad())?;
             let size = ByteSize::bytes(size.parse().map_err(|_| bad())?);
-            let path = path.strip_prefix("./").unwrap_or(path);
+            let path = path.trim_prefix("./");
             files.insert(path.to_owned(), (digest, size));
         }
         Ok(Self {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use imgbuild_base::{Epoch, Kind, TreePath};
 use imgbuild_debian::deb::{ControlFile, DebError, UnpackedDeb, unpack};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::process::Command;
@@ -247,33 +248,23 @@ fn decodes_multi_block_xz() {
 #[test]
 fn rejects_malicious_entries() {
     let error = |items: &[Item<'_>]| unpack(&deb(items), ALL).unwrap_err();
-    assert!(matches!(
-        error(&[("./../x", FILE, "", b"")]),
-        DebError::Path(_)
-    ));
-    assert!(
-        matches!(error(&[("/etc/x", FILE, "", b"")]), DebError::Absolute(name) if name == "/etc/x")
-    );
-    assert!(matches!(
+    assert_matches!(error(&[("./../x", FILE, "", b"")]), DebError::Path(_));
+    assert_matches!(error(&[("/etc/x", FILE, "", b"")]), DebError::Absolute(name) if name == "/etc/x");
+    assert_matches!(
         error(&[("./x", HARD, "../../etc/shadow", b"")]),
         DebError::Path(_)
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         error(&[("./x", HARD, "/etc/shadow", b"")]),
         DebError::HardLink { .. }
-    ));
-    assert!(matches!(
-        error(&[("./x", LINK, "", b"")]),
-        DebError::EmptyLink(_)
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(error(&[("./x", LINK, "", b"")]), DebError::EmptyLink(_));
+    assert_matches!(
         error(&[("./x", EntryType::Fifo, "", b"")]),
         DebError::Kind { .. }
-    ));
-    assert!(matches!(
-        error(&[("./x", FILE, "", b""), ("x", FILE, "", b"")]),
-        DebError::Duplicate(path) if path.as_str() == "x"
-    ));
+    );
+    assert_matches!(error(&[("./x", FILE, "", b""), ("x", FILE, "", b"")]),
+        DebError::Duplicate(path) if path.as_str() == "x");
     let below = error(&[("./x", LINK, "/etc", b""), ("./x/passwd", FILE, "", b"")]);
     assert_eq!(
         below.to_string(),
@@ -282,7 +273,7 @@ fn rejects_malicious_entries() {
     // This also fails when the symlink itself is filtered out.
     let hidden = deb(&[("./x", LINK, "/etc", b""), ("./x/passwd", FILE, "", b"")]);
     let error = unpack(&hidden, &|path| path.as_str() != "x").unwrap_err();
-    assert!(matches!(error, DebError::Below { .. }));
+    assert_matches!(error, DebError::Below { .. });
 }
 
 #[test]
@@ -290,16 +281,11 @@ fn rejects_malformed_archives() {
     let (c, d) = (control(), tar_of(&[]));
     let two = b"2.0\n".as_slice();
     let error = |members: &[(&str, &[u8])]| unpack(&ar(members), ALL).unwrap_err();
-    assert!(matches!(
-        unpack(b"PK", ALL),
-        Err(DebError::NotAnArchive { len: 2 })
-    ));
-    assert!(matches!(error(&[]), DebError::Truncated { offset: 8 }));
-    assert!(matches!(
-        error(&[("debian-binary", b"3.0\n")]),
-        DebError::Format(format) if format == "3.0"
-    ));
-    assert!(matches!(
+    assert_matches!(unpack(b"PK", ALL), Err(DebError::NotAnArchive { len: 2 }));
+    assert_matches!(error(&[]), DebError::Truncated { offset: 8 });
+    assert_matches!(error(&[("debian-binary", b"3.0\n")]),
+        DebError::Format(format) if format == "3.0");
+    assert_matches!(
         error(&[
             ("debian-binary", two),
             ("data.tar", &d),
@@ -309,19 +295,17 @@ fn rejects_malformed_archives() {
             expected: "control.tar",
             ..
         }
-    ));
-    assert!(matches!(
-        error(&[("debian-binary", two), ("control.tar.lz", &c)]),
-        DebError::Compression(name) if name == "control.tar.lz"
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(error(&[("debian-binary", two), ("control.tar.lz", &c)]),
+        DebError::Compression(name) if name == "control.tar.lz");
+    assert_matches!(
         error(&[
             ("debian-binary", two),
             ("control.tar", &d),
             ("data.tar", &d)
         ]),
         DebError::NoControl(_)
-    ));
+    );
 }
 
 /// dpkg-deb still reads both formats (deb(5)), but no longer writes them.
@@ -379,7 +363,7 @@ fn every_truncation_is_an_error() {
         ("data.tar", &tar[..514]),
     ]);
     let error = unpack(&short, ALL).unwrap_err();
-    assert!(matches!(error, DebError::Short { .. }), "{error}");
+    assert_matches!(error, DebError::Short { .. });
 }
 
 #[test]

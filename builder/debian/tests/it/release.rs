@@ -16,6 +16,7 @@ use pgp::packet::{SignatureConfig, SignatureType, Subpacket, SubpacketData};
 use pgp::types::{Password, SigningKey, Timestamp};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
+use std::assert_matches;
 use std::process::Command;
 
 const UPDATES: &str = "tests/data/trixie-updates.InRelease";
@@ -74,10 +75,10 @@ fn verifies_a_real_debian_release() {
             .to_string()
             .contains("main contrib non-free-firmware non-free")
     );
-    assert!(matches!(
+    assert_matches!(
         index.verify(b"other"),
         Err(PackageIndexError::Mismatch { found_size: 5, .. })
-    ));
+    );
 }
 
 #[test]
@@ -96,15 +97,13 @@ fn rejects_a_tampered_release() {
         let mut bytes = whole.clone();
         bytes[at] ^= 1;
         let result = verify(&bytes, NOW);
-        assert!(
-            matches!(
-                result,
-                Err(DebianReleaseError::Untrusted {
-                    signatures: 2,
-                    fault: SignatureFault::Changed,
-                    ..
-                })
-            ),
+        assert_matches!(
+            result,
+            Err(DebianReleaseError::Untrusted {
+                signatures: 2,
+                fault: SignatureFault::Changed,
+                ..
+            }),
             "byte {at}"
         );
     }
@@ -118,44 +117,40 @@ fn rejects_a_tampered_release() {
     assert!(verify(&before, NOW).is_err());
     let after = [whole.as_slice(), b"Origin: Me\n"].concat();
     assert!(verify(&after, NOW).is_err());
-    assert!(matches!(
+    assert_matches!(
         verify(b"Origin: Debian\n", NOW),
         Err(DebianReleaseError::Malformed(_))
-    ));
+    );
 }
 
 #[test]
 fn validates_time_and_suite() {
     let bytes = updates();
     let late = Epoch::from_u32(1_795_659_175);
-    assert!(matches!(
-        verify(&bytes, late),
-        Err(DebianReleaseError::Expired { until, .. }) if until == "Thu, 26 Nov 2026 02:12:54 UTC"
-    ));
+    assert_matches!(verify(&bytes, late),
+        Err(DebianReleaseError::Expired { until, .. }) if until == "Thu, 26 Nov 2026 02:12:54 UTC");
     // Signatures are invalid before their creation time.
     let early = Epoch::from_u32(1_795_000_000);
-    assert!(matches!(
+    assert_matches!(
         verify(&bytes, early),
         Err(DebianReleaseError::Untrusted {
             fault: SignatureFault::Future(_),
             ..
         })
-    ));
+    );
     // They are also invalid once the last key has expired.
     let never = Epoch::from_u32(2_100_000_000);
-    assert!(matches!(
+    assert_matches!(
         verify(&bytes, never),
         Err(DebianReleaseError::Untrusted {
             fault: SignatureFault::KeyExpired(_),
             ..
         })
-    ));
+    );
     let keys = Keyring::builtin().unwrap();
     assert!(verify_inrelease(&bytes, &keys, NOW, &suite("stable-updates")).is_ok());
-    assert!(matches!(
-        verify_inrelease(&bytes, &keys, NOW, &suite("trixie")),
-        Err(DebianReleaseError::Suite { codename, .. }) if codename == "trixie-updates"
-    ));
+    assert_matches!(verify_inrelease(&bytes, &keys, NOW, &suite("trixie")),
+        Err(DebianReleaseError::Suite { codename, .. }) if codename == "trixie-updates");
 }
 
 /// gpgv reaches the same verdict when given the built-in keys.
@@ -258,14 +253,14 @@ fn accepts_a_mirror_signed_with_a_custom_key() {
     assert_eq!(index.by_hash, None, "no by-hash unless announced");
     // Verification fails with a different key or the built-in ones.
     for keys in [ring(&own_key(2)), Keyring::builtin().unwrap()] {
-        assert!(matches!(
+        assert_matches!(
             verify_inrelease(&signed, &keys, FAR_FUTURE, &suite("own")),
             Err(DebianReleaseError::Untrusted {
                 signatures: 1,
                 fault: SignatureFault::UnknownKey,
                 ..
             })
-        ));
+        );
     }
 }
 
@@ -275,13 +270,13 @@ fn enforces_key_flags_and_subkey_bindings() {
     let (keys, own) = (ring(&key), suite("own"));
     // The primary key may certify but not sign.
     let by_primary = sign(&text(""), &key.primary_key, HashAlgorithm::Sha256);
-    assert!(matches!(
+    assert_matches!(
         verify_inrelease(&by_primary, &keys, FAR_FUTURE, &own),
         Err(DebianReleaseError::Untrusted {
             fault: SignatureFault::Unusable,
             ..
         })
-    ));
+    );
     // A subkey without a valid binding is not trusted.
     let mut stranger = key.to_public_key();
     stranger.public_subkeys[0].signatures = own_key(3).to_public_key().public_subkeys[0]
@@ -290,10 +285,10 @@ fn enforces_key_flags_and_subkey_bindings() {
     let armored = stranger.to_armored_bytes(ArmorOptions::default()).unwrap();
     let keys = Keyring::from_armored(&armored).unwrap();
     let signed = sign(&text(""), &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
-    assert!(matches!(
+    assert_matches!(
         verify_inrelease(&signed, &keys, FAR_FUTURE, &own),
         Err(DebianReleaseError::Untrusted { .. })
-    ));
+    );
 }
 
 #[test]
@@ -335,13 +330,13 @@ fn rejects_weak_hashes() {
     };
     assert!(judge(HashAlgorithm::Sha256).is_ok());
     for weak in [HashAlgorithm::Sha1, HashAlgorithm::Sha224] {
-        assert!(matches!(
+        assert_matches!(
             judge(weak),
             Err(DebianReleaseError::Untrusted {
                 fault: SignatureFault::WeakHash,
                 ..
             })
-        ));
+        );
     }
 }
 
@@ -353,20 +348,17 @@ fn rejects_expired_future_and_malformed_dates() {
         verify_inrelease(&signed, &ring(&key), FAR_FUTURE, &suite("own"))
     };
     let expired = check(&text("Valid-Until: Wed, 02 Jan 2030 00:00:00 UTC\n"));
-    assert!(matches!(expired, Err(DebianReleaseError::Expired { .. })));
+    assert_matches!(expired, Err(DebianReleaseError::Expired { .. }));
     let bad = check(&text("Valid-Until: tomorrow\n"));
-    assert!(matches!(
+    assert_matches!(
         bad,
         Err(DebianReleaseError::Date {
             field: "Valid-Until",
             ..
         })
-    ));
+    );
     let future = text("").replace("2030", "2100").replace("Tue", "Fri");
-    assert!(matches!(
-        check(&future),
-        Err(DebianReleaseError::Future { .. })
-    ));
+    assert_matches!(check(&future), Err(DebianReleaseError::Future { .. }));
 }
 
 #[test]
@@ -375,10 +367,10 @@ fn only_third_party_releases_may_omit_the_date() {
     let text = text("").replace("Date: Tue, 1 Jan 2030 00:00:00 UTC\n", "");
     let signed = sign(&text, &key.secret_subkeys[0].key, HashAlgorithm::Sha256);
     let (keys, own) = (ring(&key), suite("own"));
-    assert!(matches!(
+    assert_matches!(
         verify_inrelease(&signed, &keys, FAR_FUTURE, &own),
         Err(DebianReleaseError::Date { field: "Date", .. })
-    ));
+    );
     let foreign = |now| {
         verify_foreign(
             SignedRelease::Inline(&signed),
@@ -395,8 +387,8 @@ fn only_third_party_releases_may_omit_the_date() {
 #[test]
 fn keyring_parsing_is_strict() {
     assert_eq!(Keyring::builtin().unwrap().fingerprints().count(), 6);
-    assert!(matches!(
+    assert_matches!(
         Keyring::from_armored(b"hello"),
         Err(KeyringError::Malformed(_))
-    ));
+    );
 }

@@ -6,6 +6,7 @@ use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_debian::release::{Compression, IndexRef};
 use imgbuild_debian::resolve::{ResolveError, ResolveOptions, resolve};
+use std::assert_matches;
 use std::io::Read;
 
 /// Builds an index from lines of the form `name version | Field: value | …`.
@@ -266,10 +267,8 @@ fn dependencies_on_excluded_packages_are_dropped() {
         }
     };
     assert_eq!(names(solve(main, &["aa"], exclude)), ["aa 1", "cc 1"]);
-    assert!(matches!(
-        solve(main, &["adduser"], exclude),
-        Err(ResolveError::Excluded(name)) if name.as_str() == "adduser"
-    ));
+    assert_matches!(solve(main, &["adduser"], exclude),
+        Err(ResolveError::Excluded(name)) if name.as_str() == "adduser");
 }
 
 #[test]

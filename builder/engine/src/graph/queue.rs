@@ -251,7 +251,7 @@ mod tests {
             let ran = std::panic::catch_unwind(std::panic::AssertUnwindSafe(run));
             ended.send(ran.is_err()).unwrap();
         });
-        let patience = std::time::Duration::from_secs(60);
+        let patience = std::time::Duration::from_mins(1);
         assert_eq!(end.recv_timeout(patience), Ok(true));
     }
 }

@@ -99,8 +99,8 @@ fn program_packages(path: &str) -> Vec<String> {
 /// Guesses a PAM module's package: `pam_mount.so` maps to `libpam-mount`.
 fn pam_packages(module: &str) -> Vec<String> {
     let name = module.rsplit('/').next().unwrap_or_default();
-    let name = name.strip_suffix(".so").unwrap_or(name);
-    let name = name.strip_prefix("pam_").unwrap_or(name).replace('_', "-");
+    let name = name.trim_suffix(".so");
+    let name = name.trim_prefix("pam_").replace('_', "-");
     vec![format!("libpam-{name}")]
 }
 
@@ -108,7 +108,7 @@ fn pam_packages(module: &str) -> Vec<String> {
 /// such as `ssh` in `openssh-server`, are not covered.
 fn unit_packages(unit: &str) -> Vec<String> {
     let name = unit.split(['.', '@']).next().unwrap_or_default();
-    let short = name.strip_suffix('d').unwrap_or(name);
+    let short = name.trim_suffix('d');
     [
         name,
         short,

@@ -126,22 +126,14 @@ impl ContentLock {
             }
         }
         for one in &self.images {
-            let arch = one
-                .arch
-                .map(|arch| format!(" on {arch}"))
-                .unwrap_or_default();
+            let arch = one.arch.map_or_default(|arch| format!(" on {arch}"));
             versions.push((
                 format!("container image {}{arch}", one.name),
                 one.sha256.short(),
             ));
         }
         for one in &self.programs {
-            let local = || {
-                format!(
-                    "local {}",
-                    one.requirements.map(|it| it.short()).unwrap_or_default()
-                )
-            };
+            let local = || format!("local {}", one.requirements.map_or_default(|it| it.short()));
             let version = one.version.clone().unwrap_or_else(local);
             let (go, modules) = (one.go.toolchain.version, one.go.modules.short());
             let version = format!("{version} (Go {go}, modules {modules})");

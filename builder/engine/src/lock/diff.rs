@@ -21,9 +21,7 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
         .chain([new])
         .any(|lock| lock.machines().count() > 1);
     let is_plain = |machine| !is_mixed || machine == new.first_machine();
-    let before = old
-        .map(|old| input_versions(old, &is_plain))
-        .unwrap_or_default();
+    let before = old.map_or_default(|old| input_versions(old, &is_plain));
     let after = input_versions(new, &is_plain);
     let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
     names.sort();

@@ -373,9 +373,9 @@ impl Lock {
             certificates_before: old
                 .and_then(|old| old.replaced_certificates_start(self.certificates_start())),
             keys: old.and_then(|old| old.keys),
-            former_secrets: old.map_or_else(Vec::new, |old| old.former_secrets.clone()),
-            defaults: old.map(|old| old.defaults.clone()).unwrap_or_default(),
-            ids: old.map(|old| old.ids.clone()).unwrap_or_default(),
+            former_secrets: old.map_or_default(|old| old.former_secrets.clone()),
+            defaults: old.map_or_default(|old| old.defaults.clone()),
+            ids: old.map_or_default(|old| old.ids.clone()),
             ..self
         }
     }

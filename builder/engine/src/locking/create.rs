@@ -352,10 +352,7 @@ impl Locker<'_> {
         if self.options.diff_only {
             return Ok(Installation::Works(Box::new(lock)));
         }
-        let text = project
-            .lock_file()?
-            .map(|(text, _)| text)
-            .unwrap_or_default();
+        let text = project.lock_file()?.map_or_default(|(text, _)| text);
         let is_same = old.is_some_and(|old| {
             old.machines().eq(lock.machines())
                 && old.inputs == lock.inputs

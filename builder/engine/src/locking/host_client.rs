@@ -68,9 +68,7 @@ impl HostClient<'_> {
         };
         let machines = lock.machines().filter(has_client);
         let nearest = machines.min_by_key(|(machine, _)| machine.arch != self.arch);
-        let locked = nearest
-            .map(|(_, debian)| self.needed_packages(&debian.packages))
-            .unwrap_or_default();
+        let locked = nearest.map_or_default(|(_, debian)| self.needed_packages(&debian.packages));
         if nearest.is_some_and(|(machine, _)| machine.arch == self.arch) {
             return Ok(locked);
         }

@@ -76,9 +76,7 @@ impl Promotion {
         let mut chosen = list_usable(&self.tested, recipe, machine);
         chosen.retain(|(package, _)| !is_held(package));
         let names: BTreeSet<_> = chosen.iter().map(|(package, _)| &package.name).collect();
-        let others = own
-            .map(|own| list_usable(own, recipe, machine))
-            .unwrap_or_default();
+        let others = own.map_or_default(|own| list_usable(own, recipe, machine));
         let others = others
             .into_iter()
             .filter(|(package, _)| !names.contains(&package.name));

@@ -105,8 +105,7 @@ impl MachineResolver<'_> {
             snapshot: snapshot.to_owned(),
             earlier_snapshots: kept
                 .as_ref()
-                .map(|kept| kept.earlier_snapshots(&combined.packages))
-                .unwrap_or_default(),
+                .map_or_default(|kept| kept.earlier_snapshots(&combined.packages)),
             suites: self.releases.suites(),
             packages: combined.packages,
             whole: combined.whole,

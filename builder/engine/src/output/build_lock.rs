@@ -24,6 +24,7 @@ pub fn lock(file: &File, what: &str, events: &Events) -> io::Result<()> {
 mod tests {
     use super::*;
     use imgbuild_base::event::Event;
+    use std::assert_matches;
     use std::sync::mpsc;
     use std::time::Duration;
 
@@ -40,11 +41,8 @@ mod tests {
             let file = fs_err::File::open(path).unwrap().into_parts().0;
             lock(&file, "it", &events).unwrap();
         });
-        let event = message.recv_timeout(Duration::from_secs(60)).unwrap();
-        assert!(
-            matches!(&event, Event::Note(text) if text.ends_with("that is writing it")),
-            "{event:?}"
-        );
+        let event = message.recv_timeout(Duration::from_mins(1)).unwrap();
+        assert_matches!(&event, Event::Note(text) if text.ends_with("that is writing it"));
         assert!(!second.is_finished());
         drop(first);
         second.join().unwrap();

@@ -221,7 +221,7 @@ impl CheckoutPath {
             .skip(1)
             .find(|dir| self.git.is_none() || self.top.join(dir).join(FILE).exists())
             .unwrap_or(Path::new(""));
-        let seen = self.path.strip_prefix(dir).unwrap_or(&self.path);
+        let seen = self.path.trim_prefix(dir);
         let line = match (self.is_dir, seen.extension()) {
             (false, Some(kind)) if kind == "secret" => "*.secret".to_owned(),
             (false, _) => format!("/{}", escape_pattern(seen)),
@@ -310,6 +310,7 @@ fn escape_pattern(path: &Path) -> String {
 mod tests {
     use super::*;
     use imgbuild_base::event::Event;
+    use std::assert_matches;
     use std::sync::mpsc;
 
     /// Runs git with a test configuration.
@@ -414,7 +415,7 @@ mod tests {
             ] {
                 assert!(!git_ignores(path, is_dir));
                 let message = ignore_and_collect_events(private);
-                assert!(matches!(&message[..], [Event::Note(_)]), "{message:?}");
+                assert_matches!(&message[..], [Event::Note(_)]);
                 assert!(git_ignores(path, is_dir), "{before:?}: {}", path.display());
                 assert!(
                     ignore_and_collect_events(private).is_empty(),
@@ -466,7 +467,7 @@ mod tests {
         for checkout in [dir.path().join("tree"), other.join("sub")] {
             let secret = checkout.join("a.secret");
             let message = ignore_and_collect_events(PrivateFile::File(&secret));
-            assert!(matches!(&message[..], [Event::Note(_)]), "{message:?}");
+            assert_matches!(&message[..], [Event::Note(_)]);
             assert!(checkout.join(FILE).exists() && git_ignores(&secret, false));
         }
         assert!(!other.join(FILE).exists(), "the submodule has its own");

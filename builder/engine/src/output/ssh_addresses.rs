@@ -18,7 +18,7 @@ const FILE: &str = ".ssh-addresses";
 /// Returns the addresses at which a node may listen: the recipe's, those recorded in `out`, and the
 /// default.
 pub fn candidates(sshd: Option<&SshdConfig<'_>>, node: &Node, out: &Path) -> Vec<SocketAddr> {
-    let current = sshd.map(SshdConfig::addresses).unwrap_or_default();
+    let current = sshd.map_or_default(SshdConfig::addresses);
     let text = input::read_to_string(out.join(FILE)).unwrap_or_default();
     let recorded = text.lines().filter_map(|line| {
         let [name, main, address] = line.split(' ').collect::<Vec<_>>()[..] else {

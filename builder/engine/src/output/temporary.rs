@@ -116,7 +116,7 @@ mod tests {
             .env(VICTIM, &path)
             .output();
         assert_eq!(victim.unwrap().status.signal(), Some(9));
-        let deadline = Instant::now() + Duration::from_secs(120);
+        let deadline = Instant::now() + Duration::from_mins(2);
         while path.exists() {
             assert!(Instant::now() < deadline, "it is still there");
             std::thread::sleep(Duration::from_millis(100));

@@ -97,7 +97,7 @@ impl Export {
     }
 
     pub(super) fn copy_of(&self, path: &Path) -> PathBuf {
-        self.root.join(path.strip_prefix("/").unwrap_or(path))
+        self.root.join(path.trim_prefix("/"))
     }
 
     pub(super) fn original_of(&self, copy: &Path) -> Option<PathBuf> {
@@ -174,7 +174,7 @@ impl Export {
     fn check_out(&mut self, tree: &GitTree, files: &Entries) -> Result<(), AnyError> {
         let mut list = Vec::new();
         for (path, TreeEntry { mode, id }) in files {
-            let inner = path.strip_prefix(&tree.top).unwrap_or(path);
+            let inner = path.trim_prefix(&tree.top);
             list.extend(format!("{mode} {id}\t").bytes());
             list.extend([inner.as_os_str().as_bytes(), b"\0"].concat());
             self.links.extend((mode == LINK).then(|| path.clone()));

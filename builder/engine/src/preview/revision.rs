@@ -90,7 +90,7 @@ fn resolve_dir(path: &Path) -> Result<PathBuf, AnyError> {
     let path = std::path::absolute(path)?;
     let dir = path.ancestors().skip(1).find(|dir| dir.exists());
     let dir = dir.unwrap_or(&path);
-    let rest = path.strip_prefix(dir).unwrap_or(&path);
+    let rest = path.trim_prefix(dir);
     Ok(normalize_path(&fs_err::canonicalize(dir)?.join(rest)))
 }
 

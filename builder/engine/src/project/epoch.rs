@@ -185,6 +185,7 @@ pub(crate) fn shortest_validity_days(recipe: &Recipe) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn recipe() -> Recipe {
         imgbuild_recipe::load(
@@ -199,8 +200,8 @@ mod tests {
 
     #[test]
     fn empty_value_counts_as_unset() {
-        assert!(matches!(parse_epoch(""), Ok(None)));
-        assert!(matches!(parse_epoch(" "), Ok(None)));
+        assert_matches!(parse_epoch(""), Ok(None));
+        assert_matches!(parse_epoch(" "), Ok(None));
         assert_eq!(parse_epoch("7").unwrap(), Some(Epoch::from_u32(7)));
         assert!(parse_epoch("soon").is_err());
     }

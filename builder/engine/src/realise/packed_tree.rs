@@ -129,6 +129,7 @@ pub(crate) fn decode(object: &Bytes) -> Result<Tree, PackError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn round_trips() {
@@ -141,10 +142,10 @@ mod tests {
         tree.put_link(TreePath::new("bin").unwrap(), "usr/bin", epoch);
         let object = Bytes::from(encode(&tree).unwrap());
         assert_eq!(decode(&object).unwrap(), tree);
-        assert!(matches!(
+        assert_matches!(
             decode(&object.slice(..object.len() - 1)),
             Err(PackError::Short)
-        ));
+        );
     }
 
     #[test]
@@ -153,6 +154,6 @@ mod tests {
         let kind = Kind::CharDevice { major: 1, minor: 3 };
         let meta = Meta::root(0o666, Epoch::ZERO);
         tree.put(TreePath::new("a").unwrap(), Entry { meta, kind });
-        assert!(matches!(encode(&tree), Err(PackError::Kind(..))));
+        assert_matches!(encode(&tree), Err(PackError::Kind(..)));
     }
 }

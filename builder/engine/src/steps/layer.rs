@@ -43,7 +43,7 @@ impl LayerName {
             |one: &&Artifact| format!("{ARTIFACT_LAYER_PREFIX}{}.{}", one.name, one.source.kind());
         let label = |one: &&Artifact| format!("{} {}", one.source.kind(), one.name);
         Self {
-            prefix: artifacts.first().map(prefix).unwrap_or_default().into(),
+            prefix: artifacts.first().map_or_default(prefix).into(),
             label: artifacts
                 .iter()
                 .map(label)

@@ -100,10 +100,10 @@ impl UpstreamBuild {
         }
         // Unpacking already checked that all three binaries are present.
         let etcd = infos.get("etcd").cloned().unwrap_or_default();
-        let go = etcd.go.strip_prefix("go").unwrap_or(&etcd.go).parse()?;
+        let go = etcd.go.trim_prefix("go").parse()?;
         let tags = MAIN_MODULES.iter().filter_map(|module| {
             let version = &infos.get(module.name)?.main.version;
-            let released = version.strip_suffix("+dirty").unwrap_or(version);
+            let released = version.trim_suffix("+dirty");
             let number: EtcdVersion = released.strip_prefix('v')?.parse().ok()?;
             Some(format!("{}/{}", module.dir, number.tag()))
         });

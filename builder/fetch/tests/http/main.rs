@@ -13,6 +13,7 @@ use imgbuild_fetch::{
     FetchError, FetchItem, FetchOptions, Fetcher, ItemError, Length, Location, MirrorFault,
 };
 use server::{Reply, Server};
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -187,10 +188,7 @@ fn abandons_a_stalled_server() {
     ]));
     assert_eq!(found.unwrap(), BODY);
     let seen = faults(fetch(item(vec![server.at("mute")])));
-    assert!(
-        matches!(seen[..], [MirrorFault::Stalled { .. }]),
-        "{seen:?}"
-    );
+    assert_matches!(seen[..], [MirrorFault::Stalled { .. }]);
 }
 
 #[test]
@@ -242,15 +240,12 @@ fn aborts_an_oversized_body() {
         server.at("announced"),
         server.at("endless"),
     ])));
-    assert!(
-        matches!(
-            seen[..],
-            [
-                MirrorFault::WrongLength { found: 50, .. },
-                MirrorFault::TooLong { limit: 43 }
-            ]
-        ),
-        "{seen:?}"
+    assert_matches!(
+        seen[..],
+        [
+            MirrorFault::WrongLength { found: 50, .. },
+            MirrorFault::TooLong { limit: 43 }
+        ]
     );
     assert_eq!(
         server.paths(),
@@ -270,20 +265,17 @@ fn abandons_endless_response_headers() {
     let places = vec![server.at("head"), server.at("interim"), server.at("fox")];
     assert_eq!(fetch(item(places)).unwrap(), BODY);
     assert!(
-        begun.elapsed() < Duration::from_secs(120),
+        begun.elapsed() < Duration::from_mins(2),
         "{:?}",
         begun.elapsed()
     );
     let seen = faults(fetch(item(vec![server.at("head"), server.at("interim")])));
-    assert!(
-        matches!(
-            seen[..],
-            [
-                MirrorFault::Protocol(_),
-                MirrorFault::Stalled { .. } | MirrorFault::Protocol(_)
-            ]
-        ),
-        "{seen:?}"
+    assert_matches!(
+        seen[..],
+        [
+            MirrorFault::Protocol(_),
+            MirrorFault::Stalled { .. } | MirrorFault::Protocol(_)
+        ]
     );
 }
 
@@ -385,10 +377,7 @@ fn offline_mode_only_uses_local_directories() {
         "{text}"
     );
     let seen = faults(failed.map(|_| Vec::new()));
-    assert!(
-        matches!(seen[..], [MirrorFault::Offline, MirrorFault::Local(_)]),
-        "{seen:?}"
-    );
+    assert_matches!(seen[..], [MirrorFault::Offline, MirrorFault::Local(_)]);
     assert!(server.asked().is_empty(), "nothing was asked");
 }
 

@@ -4,6 +4,7 @@ use crate::server::{Reply, Server};
 use crate::{BODY, fetcher, item};
 use imgbuild_base::{Classified as _, Digest, Hasher};
 use imgbuild_fetch::{FetchError, FetchItem, ItemError, PartialFile, Sink};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
@@ -69,11 +70,8 @@ fn sink_error_is_not_blamed_on_the_mirror() {
     let Err(FetchError::Items(errors)) = failed else {
         panic!()
     };
-    assert!(
-        matches!(&errors[..], [ItemError::Sink { source, .. }]
-        if source.kind() == io::ErrorKind::StorageFull),
-        "{errors:?}"
-    );
+    assert_matches!(&errors[..], [ItemError::Sink { source, .. }]
+        if source.kind() == io::ErrorKind::StorageFull);
     assert_eq!(server.asked().len(), 1);
 }
 

@@ -4,6 +4,7 @@ use crate::server::{Reply, Server};
 use crate::{BODY, faults, fetch, item, options};
 use imgbuild_base::{Event, Events};
 use imgbuild_fetch::{FetchOptions, Fetcher, MirrorFault};
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -66,15 +67,12 @@ fn pause_beyond_the_wait_limit_fails_immediately() {
     ] {
         let server = Server::start([("/fox", vec![Reply::RetryAfter(429, value)])]);
         let faults = faults(fetch(item(vec![server.at("fox")])));
-        assert!(
-            matches!(
-                faults[..],
-                [MirrorFault::Throttled {
-                    code: 429,
-                    retry_after: Some(_)
-                }]
-            ),
-            "{faults:?}"
+        assert_matches!(
+            faults[..],
+            [MirrorFault::Throttled {
+                code: 429,
+                retry_after: Some(_)
+            }]
         );
         assert_eq!(server.paths(), ["/fox"]);
     }

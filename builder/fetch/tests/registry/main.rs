@@ -55,7 +55,7 @@ impl User {
         sh.args(["-euc", script]).current_dir(&self.0).env_clear();
         sh.envs(["HOME", "XDG_RUNTIME_DIR"].map(|name| (name, self.0.path())));
         let output = sh.env("PATH", "/usr/bin:/bin").output().unwrap();
-        let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+        let errors = String::from_utf8_lossy_owned(output.stderr);
         output.status.success().then_some(()).ok_or(errors)
     }
 

@@ -117,7 +117,7 @@ fn read_blocks(
 /// rendered again and compared with the input, so that no text is silently ignored.
 fn parse_map(map: &str) -> Option<(u64, Vec<MappedRange>)> {
     let between = |line: &str, before: &str, after: &str| {
-        let inner = line.trim().strip_prefix(before)?.strip_suffix(after)?;
+        let inner = line.trim().strip_circumfix(before, after)?;
         Some(inner.trim().to_owned())
     };
     let mut size = None;
@@ -160,6 +160,7 @@ mod tests {
     use crate::disk::{DiskImage, Extent};
     use imgbuild_base::ByteSize;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     const LENGTH: u64 = 3 * 1_048_576 + 50;
 
@@ -191,24 +192,21 @@ mod tests {
         let mut other = bytes();
         other[1_000_000] ^= 1;
         let error = check(&map(), other.as_slice()).unwrap_err();
-        assert!(
-            matches!(
-                error,
-                MapError::Content {
-                    first: 4,
-                    last: 371
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            MapError::Content {
+                first: 4,
+                last: 371
+            }
         );
         let mut other = bytes();
         other[500 * 4096 + 7] = 1;
         let error = check(&map(), other.as_slice()).unwrap_err();
-        assert!(matches!(error, MapError::LeftOut { block: 500 }), "{error}");
+        assert_matches!(error, MapError::LeftOut { block: 500 });
         let mut other = bytes();
         other.push(0);
         let error = check(&map(), other.as_slice()).unwrap_err();
-        assert!(matches!(error, MapError::Size { .. }), "{error}");
+        assert_matches!(error, MapError::Size { .. });
     }
 
     #[test]
@@ -225,10 +223,7 @@ mod tests {
             "<bmap/>",
             &map.replace("4-371", "371-4"),
         ] {
-            assert!(
-                matches!(check(text, &disk()), Err(MapError::Format)),
-                "{text}"
-            );
+            assert_matches!(check(text, &disk()), Err(MapError::Format), "{text}");
         }
     }
 

@@ -41,7 +41,7 @@ pub fn environment(choice: &Choice, good_start: &str, next_start: &str) -> Strin
     } = choice;
     let seconds = choice
         .trial_seconds
-        .map_or_else(String::new, |seconds| seconds.to_string());
+        .map_or_default(|seconds| seconds.to_string());
     let lines = format!(
         "# GRUB Environment Block\ngood={good}\ngood_start={good_start}\nnext={next}\n\
          next_start={next_start}\ntries={tries}\nseconds={seconds}\n"

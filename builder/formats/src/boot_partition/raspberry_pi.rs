@@ -25,7 +25,7 @@ pub fn start_file_with_prefix(
     initramfs: &str,
     command_line: &str,
 ) -> String {
-    let prefix = os_prefix.map_or_else(String::new, |prefix| format!("os_prefix={prefix}\n"));
+    let prefix = os_prefix.map_or_default(|prefix| format!("os_prefix={prefix}\n"));
     let lines = format!(
         "# `imgbuild deploy` overwrites the first 256 bytes. Add your own lines below.\n{prefix}kernel={kernel}\n\
          initramfs {initramfs} followkernel\ncmdline={command_line}\n"

@@ -33,6 +33,7 @@ mod tests {
     use super::*;
     use imgbuild_base::ByteSize;
     use proptest::prelude::*;
+    use std::assert_matches;
     use std::io::Read as _;
 
     proptest! {
@@ -60,8 +61,8 @@ mod tests {
     #[test]
     fn cell_within_an_extent_is_borrowed() {
         let image = DiskImage::new(ByteSize::bytes(16), [Extent::new(2, "0123456789")]).unwrap();
-        assert!(matches!(image.cell(1, 4), Cow::Borrowed(b"2345")));
-        assert!(matches!(image.cell(0, 4), Cow::Owned(cell) if cell == b"\0\x0001"));
+        assert_matches!(image.cell(1, 4), Cow::Borrowed(b"2345"));
+        assert_matches!(image.cell(0, 4), Cow::Owned(cell) if cell == b"\0\x0001");
         assert_eq!(&image.cell(u64::MAX, 4)[..], [0; 4]);
     }
 

@@ -146,12 +146,12 @@ impl DiskImage {
                 });
             }
         }
-        for pair in extents.windows(2) {
-            if pair[0].end() > pair[1].offset {
+        for [first, second] in extents.array_windows() {
+            if first.end() > second.offset {
                 return Err(DiskError::Overlap {
-                    first: pair[0].offset,
-                    first_end: pair[0].end(),
-                    second: pair[1].offset,
+                    first: first.offset,
+                    first_end: first.end(),
+                    second: second.offset,
                 });
             }
         }
@@ -186,6 +186,7 @@ impl DiskImage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn image(size: u64, extents: &[(u64, &'static str)]) -> Result<DiskImage, DiskError> {
         let extents = extents
@@ -213,18 +214,18 @@ mod tests {
             })
         );
         let far = Extent::new(u64::MAX - 1, "abc");
-        assert!(matches!(
+        assert_matches!(
             DiskImage::new(ByteSize::bytes(10), [far]),
             Err(DiskError::Outside { length: 3, .. })
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             image(10, &[(8, "abc")]),
             Err(DiskError::Outside {
                 offset: 8,
                 length: 3,
                 size: 10
             })
-        ));
+        );
     }
 
     #[test]

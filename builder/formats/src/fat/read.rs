@@ -221,7 +221,7 @@ impl<'a, S: Source + ?Sized> FatReader<'a, S> {
         cluster: u32,
         todo: &mut Vec<(Option<TreePath>, u32)>,
     ) -> Result<(), FatReadError> {
-        let shown = path.map(ToString::to_string).unwrap_or_default();
+        let shown = path.map_or_default(ToString::to_string);
         let bytes = self.read_raw_entries(&shown, cluster)?;
         let mut long = LongName::default();
         for entry in bytes.as_chunks::<ENTRY>().0 {

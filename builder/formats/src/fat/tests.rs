@@ -6,6 +6,7 @@ use bytes::Bytes;
 use imgbuild_base::{Digest, Kind, Meta};
 use imgbuild_base::{Epoch, TreePath};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::Read as _;
 use std::path::Path;
 use std::process::Command;
@@ -77,7 +78,7 @@ fn write(volume: &FatVolume, path: &Path) {
 
 fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let text = String::from_utf8_lossy_owned(output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}: {text}{errors}");
     text
@@ -282,11 +283,8 @@ fn rejects_trees_and_labels_that_fat_cannot_represent() {
             second: path("d/name")
         }
     );
-    assert!(matches!(fails(&[("a:b", vec![])]), FatError::Name { .. }));
-    assert!(matches!(
-        fails(&[("big", vec![0; 33 << 20])]),
-        FatError::Full { .. }
-    ));
+    assert_matches!(fails(&[("a:b", vec![])]), FatError::Name { .. });
+    assert_matches!(fails(&[("big", vec![0; 33 << 20])]), FatError::Full { .. });
     let mut link = Tree::new();
     link.put_link(path("l"), "x", EPOCH);
     assert_eq!(

@@ -2,6 +2,7 @@ use super::*;
 use crate::disk::DiskImage;
 use imgbuild_base::Digest;
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::Read as _;
 use std::process::Command;
 
@@ -35,7 +36,7 @@ fn image(table: &GptTable) -> Vec<u8> {
 
 fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let text = String::from_utf8_lossy_owned(output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}: {text}{errors}");
     text + &errors
@@ -130,14 +131,14 @@ fn rejects_invalid_partitions_and_disk_sizes() {
         with(|table| table.partitions[1].first = 6143),
         GptError::Overlap(1, 2)
     );
-    assert!(matches!(
+    assert_matches!(
         with(|table| table.partitions[1].last = 16351),
         GptError::Range {
             number: 2,
             usable_last: 16350,
             ..
         }
-    ));
+    );
     assert_eq!(
         with(|table| table.partitions[0].name = "x".repeat(37)),
         GptError::Name("x".repeat(37))

@@ -3,6 +3,7 @@
 
 use super::*;
 use proptest::prelude::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
@@ -100,25 +101,19 @@ fn errors_name_the_missing_or_malformed_file() {
         ..FEATURES
     };
     let error = assemble(&files, &other).unwrap_err();
-    assert!(matches!(&error, GrubError::Missing(what) if what.contains("nosuchthing")));
+    assert_matches!(&error, GrubError::Missing(what) if what.contains("nosuchthing"));
     files.insert("boot.img", &[0; 512]);
     let error = assemble(&files, &FEATURES).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            GrubError::Unexpected {
-                file: "boot.img",
-                ..
-            }
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        GrubError::Unexpected {
+            file: "boot.img",
+            ..
+        }
     );
     files.remove("boot.img");
     let error = assemble(&files, &FEATURES).unwrap_err();
-    assert!(
-        matches!(&error, GrubError::Missing(what) if what == "boot.img"),
-        "{error}"
-    );
+    assert_matches!(&error, GrubError::Missing(what) if what == "boot.img");
 }
 
 #[test]
@@ -134,10 +129,7 @@ fn rejects_oversized_core() {
     .collect();
     files.insert("fat.mod", &noise);
     let error = assemble(&files, &FEATURES).unwrap_err();
-    assert!(
-        matches!(error, GrubError::TooLarge { size } if size > LARGEST),
-        "{error}"
-    );
+    assert_matches!(error, GrubError::TooLarge { size } if size > LARGEST);
 }
 
 #[test]
@@ -159,15 +151,12 @@ fn rejects_module_dependency_cycles() {
         ..FEATURES
     };
     let error = assemble(&files, &features).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            GrubError::Unexpected {
-                file: "moddep.lst",
-                ..
-            }
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        GrubError::Unexpected {
+            file: "moddep.lst",
+            ..
+        }
     );
 }
 

@@ -1,5 +1,6 @@
 use super::*;
 use imgbuild_base::{Kind, Meta, TreePath};
+use std::assert_matches;
 use std::io::Read as _;
 use std::process::Command;
 
@@ -145,7 +146,7 @@ fn store_contents_match_its_indexes() {
 
     let same = [images[0].clone(), images[0].clone()];
     let error = store(&same, &path("x"), NOW).unwrap_err();
-    assert!(matches!(error, OciError::Twice(..)), "{error}");
+    assert_matches!(error, OciError::Twice(..));
 }
 
 /// Encodes `text` with coreutils' base64.

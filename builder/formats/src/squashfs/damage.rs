@@ -214,7 +214,7 @@ fn unsquashfs(image: &[u8]) -> Result<BTreeMap<String, Unpacked>, String> {
         .output()
         .expect("squashfs-tools must be installed");
     if !output.status.success() || !output.stderr.is_empty() {
-        return Err(String::from_utf8_lossy(&output.stderr).into_owned());
+        return Err(String::from_utf8_lossy_owned(output.stderr));
     }
     let mut found = BTreeMap::new();
     collect(&root, &root, &mut found);

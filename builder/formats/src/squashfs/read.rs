@@ -468,7 +468,7 @@ impl<'a> SquashReader<'a> {
 
 fn child_path(directory: Option<&TreePath>, name: &[u8]) -> Result<TreePath, SquashReadError> {
     let refused = || SquashReadError::Name {
-        directory: directory.map(TreePath::to_string).unwrap_or_default(),
+        directory: directory.map_or_default(TreePath::to_string),
         name: String::from_utf8_lossy(name).into_owned(),
     };
     let text = std::str::from_utf8(name).map_err(|_| refused())?;

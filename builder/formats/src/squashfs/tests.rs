@@ -3,6 +3,7 @@
 use super::*;
 use imgbuild_base::{Digest, Entry, FileCapabilities, Kind, Meta, Tree, TreePath};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::Cursor;
 use std::process::Command;
 
@@ -141,11 +142,8 @@ fn duplicate_file_costs_only_an_inode() {
 
 #[test]
 fn rejects_invalid_options_trees_and_magic() {
-    assert!(matches!(
-        BlockSize::new(5000),
-        Err(SquashWriteError::BlockSize(5000))
-    ));
-    assert!(matches!(Level::new(23), Err(SquashWriteError::Level(23))));
+    assert_matches!(BlockSize::new(5000), Err(SquashWriteError::BlockSize(5000)));
+    assert_matches!(Level::new(23), Err(SquashWriteError::Level(23)));
     let refuse = |tree: &Tree| {
         let error = write(tree, &options(4096), &mut Cursor::new(Vec::new()));
         error.unwrap_err().to_string()
@@ -191,10 +189,10 @@ fn enforces_each_read_limit() {
             ..limits
         },
     ] {
-        assert!(matches!(
+        assert_matches!(
             read_with(&image, &tight),
             Err(SquashReadError::TooLarge { .. })
-        ));
+        );
     }
 }
 
@@ -213,7 +211,7 @@ fn skipped_files_do_not_count_as_content() {
     tree.remove(&path("large"));
     assert_eq!(small, tree);
     let error = read_with(&image, &limits).unwrap_err();
-    assert!(matches!(error, SquashReadError::TooLarge { .. }), "{error}");
+    assert_matches!(error, SquashReadError::TooLarge { .. });
 }
 
 /// Files of zeros compress almost completely, so a tiny image can expand to a tree of many GiB.
@@ -257,7 +255,7 @@ fn reads_a_deep_tree_quickly() {
 
 fn run(command: &mut Command) -> String {
     let output = command.output().expect("squashfs-tools must be installed");
-    let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+    let errors = String::from_utf8_lossy_owned(output.stderr);
     assert!(output.status.success(), "{command:?}: {errors}");
     // The tools can report problems on stderr and still exit successfully.
     assert!(
@@ -493,5 +491,5 @@ fn rejects_directory_cycles() {
     let (outer, inner) = (entry(&image, "outer-dir"), entry(&image, "inner-dir"));
     image.copy_within(outer..outer + 2, inner);
     let error = read(&image).unwrap_err();
-    assert!(matches!(error, SquashReadError::Loop { .. }), "{error}");
+    assert_matches!(error, SquashReadError::Loop { .. });
 }

@@ -5,6 +5,7 @@ use imgbuild_base::{Digest, Epoch};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::ova::{Appliance, OvaError, OvfFirmware, write};
 use imgbuild_formats::vmdk;
+use std::assert_matches;
 use std::io::Cursor;
 use std::path::Path;
 use std::process::Command;
@@ -170,5 +171,5 @@ fn rejects_name_too_long_for_member_suffixes() {
         ..appliance(OvfFirmware::Efi)
     };
     let error = write(&mixed(), &appliance, &mut Cursor::new(Vec::new())).unwrap_err();
-    assert!(matches!(error, OvaError::Name(_)), "{error}");
+    assert_matches!(error, OvaError::Name(_));
 }

@@ -9,6 +9,7 @@ use imgbuild_formats::FileName;
 use imgbuild_formats::disk::{DiskImage, Extent};
 use imgbuild_formats::qcow2::{Qcow2WriteError, write, write_thin};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
@@ -127,10 +128,7 @@ fn output_bytes_are_stable() {
 fn rejects_oversized_disk() {
     let image = DiskImage::new(ByteSize::bytes((2 << 50) + 1), []).unwrap();
     let error = write(&image, &mut Cursor::new(Vec::new())).unwrap_err();
-    assert!(
-        matches!(error, Qcow2WriteError::TooLarge(2_251_799_813_685_249)),
-        "{error}"
-    );
+    assert_matches!(error, Qcow2WriteError::TooLarge(2_251_799_813_685_249));
 }
 
 proptest! {

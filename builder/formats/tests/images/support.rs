@@ -112,7 +112,7 @@ pub(crate) fn flat(image: &DiskImage, length: u64) -> Vec<u8> {
 /// Runs a command, asserts that it succeeds and returns its stdout.
 pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let text = String::from_utf8_lossy_owned(output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}: {text}{errors}");
     text

@@ -8,6 +8,7 @@ use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::gpt::Guid;
 use imgbuild_formats::vhdx::{VhdxWriteError, rounded, write};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
@@ -84,10 +85,7 @@ fn output_bytes_are_stable() {
 fn rejects_oversized_disk() {
     let image = DiskImage::new(ByteSize::bytes((64 << 40) + 1), []).unwrap();
     let error = write(&image, ID, &mut Cursor::new(Vec::new())).unwrap_err();
-    assert!(
-        matches!(error, VhdxWriteError::TooLarge(70_368_744_177_665)),
-        "{error}"
-    );
+    assert_matches!(error, VhdxWriteError::TooLarge(70_368_744_177_665));
 }
 
 proptest! {

@@ -8,6 +8,7 @@ use imgbuild_base::{ByteSize, Digest};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::vmdk::{ContentId, VmdkWriteError, write};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 
 fn content() -> ContentId {
@@ -73,10 +74,7 @@ fn rejects_oversized_disk() {
     let image = DiskImage::new(ByteSize::bytes(2 << 40), []).unwrap();
     let name = "disk.vmdk".parse().unwrap();
     let error = write(&image, &name, content(), &mut Vec::new()).unwrap_err();
-    assert!(
-        matches!(error, VmdkWriteError::TooLarge(2_199_023_255_552)),
-        "{error}"
-    );
+    assert_matches!(error, VmdkWriteError::TooLarge(2_199_023_255_552));
 }
 
 proptest! {

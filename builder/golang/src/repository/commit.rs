@@ -74,6 +74,7 @@ impl Commit {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn stamped(revision: &str, time: &str) -> BuildInfo {
         let own = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
@@ -115,7 +116,7 @@ mod tests {
         };
         let quote = "\"\n".repeat(20);
         assert_eq!(of(&quote, time, ""), CommitError::Revision(quote.clone()));
-        assert!(matches!(of(&revision, "now", ""), CommitError::Time(_)));
-        assert!(matches!(of(&revision, time, "a\"b"), CommitError::Tag(_)));
+        assert_matches!(of(&revision, "now", ""), CommitError::Time(_));
+        assert_matches!(of(&revision, time, "a\"b"), CommitError::Tag(_));
     }
 }

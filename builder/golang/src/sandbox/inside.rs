@@ -234,7 +234,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
         (host.clone(), inside.clone(), *access, false)
     });
     for (host, inside, access, device) in devices.into_iter().chain(mounts) {
-        let relative = inside.strip_prefix("/").unwrap_or(&inside);
+        let relative = inside.trim_prefix("/");
         let target = root.join(relative);
         let is_dir = fs_err::metadata(&host)
             .map_err(|error| error.to_string())?

@@ -192,8 +192,8 @@ fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation
         .map(|image| {
             let owner = image.owner.as_ref();
             vec![
-                owner.map_or_else(String::new, |owner| owner.node.to_string()),
-                owner.map_or_else(String::new, |owner| owner.address.to_string()),
+                owner.map_or_default(|owner| owner.node.to_string()),
+                owner.map_or_default(|owner| owner.address.to_string()),
                 image.path.display().to_string(),
                 ByteSize::bytes(image.size).to_string(),
                 ByteSize::bytes(image.content).to_string(),

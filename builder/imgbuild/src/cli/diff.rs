@@ -303,7 +303,7 @@ fn list_remarks(file: &FileChange) -> Vec<String> {
             },
             format!("owner {}:{}", state.uid, state.gid),
             (state.size.filter(|_| file.lines.is_empty()))
-                .map_or_else(String::new, |size| ByteSize::bytes(size).to_string()),
+                .map_or_default(|size| ByteSize::bytes(size).to_string()),
         ]
     };
     let mut remarks = match [&file.old, &file.new].map(|state| state.as_ref().map(describe)) {

@@ -75,7 +75,7 @@ fn split_words(line: &str) -> Vec<String> {
 fn parse_command(line: &str) -> Option<Vec<String>> {
     let mut rest = line.trim();
     for mark in ["$ ", "@", "- ", "run: "] {
-        rest = rest.strip_prefix(mark).unwrap_or(rest);
+        rest = rest.trim_prefix(mark);
     }
     let rest = rest.replace("$(IMGBUILD)", "imgbuild");
     let (program, _) = rest.split_once(' ')?;

@@ -157,7 +157,7 @@ pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Re
             .map(|package| package.name.to_string());
         let steps = plan.graph.views().map(|step| step.name.to_string());
         let near = packages.chain(steps).find(|known| known.contains(name));
-        let near = near.map_or_else(String::new, |near| format!("did you mean {near}? "));
+        let near = near.map_or_default(|near| format!("did you mean {near}? "));
         let recipe = request.project.name();
         let error = Failure::Usage.error(format!(
             "the build of {recipe} has no step or package {name:?}"

@@ -111,8 +111,7 @@ fn format_command_groups(grammar: &Command) -> String {
             let about = grammar
                 .find_subcommand(name)
                 .and_then(Command::get_about)
-                .map(ToString::to_string)
-                .unwrap_or_default();
+                .map_or_default(ToString::to_string);
             let _ = writeln!(text, "  {name:<12} {about}");
         }
     }
@@ -127,8 +126,7 @@ fn compact_options(command: Command) -> Command {
     let about = command
         .get_long_about()
         .or(command.get_about())
-        .map(ToString::to_string)
-        .unwrap_or_default();
+        .map_or_default(ToString::to_string);
     command
         .before_help(about)
         .long_about(None::<&str>)

@@ -82,7 +82,7 @@ pub(super) fn describe(
 fn locate_from(recipe: &Path, file: &Path) -> Result<UserFilePath> {
     let dir = std::path::absolute(recipe)?.with_file_name("");
     let existing = dir.ancestors().find(|it| it.exists()).unwrap_or(&dir);
-    let dir = fs_err::canonicalize(existing)?.join(dir.strip_prefix(existing).unwrap_or(&dir));
+    let dir = fs_err::canonicalize(existing)?.join(dir.trim_prefix(existing));
     let file = fs_err::canonicalize(file)?;
     let common = dir
         .components()

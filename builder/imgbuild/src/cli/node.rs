@@ -45,8 +45,8 @@ fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i3
         node: name.clone(),
         user: user.to_owned(),
         exit_code,
-        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
-        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+        stdout: String::from_utf8_lossy_owned(output.stdout),
+        stderr: String::from_utf8_lossy_owned(output.stderr),
     }));
     match exit_code {
         SSH_FAILURE => Err(node.login_failed(user)),

@@ -21,7 +21,6 @@ use imgbuild_operate::snapshot;
 use imgbuild_operate::status::find_foreign_subnet;
 use imgbuild_operate::survey::Survey;
 use imgbuild_pki::ClusterSecret;
-use std::collections::BTreeMap;
 
 /// The progress message of a diagnosis, which takes long with a large database.
 pub(super) const DIAGNOSING: &str = "checking the members";
@@ -149,7 +148,7 @@ impl ClusterConnection {
         all.members
             .retain(|member| !skipped.contains(&member.node.as_deref().unwrap_or_default()));
         let keys = self.keys.as_ref();
-        let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
+        let mut answers = keys.map_or_default(|keys| {
             let mut answers = node::query_health(&all, &keys.ssh, &self.disposable);
             keys.cas.add_loaded(&all, &keys.ssh, &mut answers);
             answers

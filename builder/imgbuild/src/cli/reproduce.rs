@@ -130,7 +130,7 @@ fn program_message(one: &BinaryComparison) -> Program {
         sha256: one.here.to_string(),
         offset: place.as_ref().map(|place| place.offset),
         section: place.as_ref().and_then(|place| place.section.clone()),
-        sections: place.map(|place| place.sections).unwrap_or_default(),
+        sections: place.map_or_default(|place| place.sections),
         differences: one
             .differences
             .iter()

@@ -45,7 +45,7 @@ pub(super) fn print_saved_snapshot(
     look: &str,
 ) {
     let revision = snapshot.revision;
-    let revision = revision.map_or_else(String::new, |at| format!(" at revision {at}"));
+    let revision = revision.map_or_default(|at| format!(" at revision {at}"));
     terminal.print_summary(&format!(
         "{} contains the data of {}{revision}: {}, SHA-256 {}\nto {look} {}",
         file.display(),

@@ -17,9 +17,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// soon report more.
 const MIN_NODES_INTERVAL: Duration = Duration::from_secs(4);
 /// Running the checks more often would keep a small board busy.
-const MAX_NODES_INTERVAL: Duration = Duration::from_secs(60);
+const MAX_NODES_INTERVAL: Duration = Duration::from_mins(1);
 /// A comparison reads the whole database of each member.
-const DATA_INTERVAL: Duration = Duration::from_secs(15 * 60);
+const DATA_INTERVAL: Duration = Duration::from_mins(15);
 
 /// How far a member has come. The answers of its node hold only while that stays the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

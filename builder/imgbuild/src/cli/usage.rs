@@ -86,7 +86,7 @@ fn parse_arguments(
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut grammar))?;
     cli.global.private_files = private_files(&matches);
     if cli.command.is_none() && cli.recipe.is_none() {
-        let program = args.first().map(quoted).unwrap_or_default();
+        let program = args.first().map_or_default(quoted);
         let text = suggest_first_steps(&program, Path::new(""));
         return Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, text));
     }

@@ -184,8 +184,7 @@ impl ActiveTask {
         };
         let of = self
             .total
-            .map(|total| format!(" of {}", count(total)))
-            .unwrap_or_default();
+            .map_or_default(|total| format!(" of {}", count(total)));
         let took = format_rounded(self.since.elapsed());
         format!("{}: {}{of} after {took}", self.what, count(self.done))
     }

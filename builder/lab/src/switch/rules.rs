@@ -192,6 +192,7 @@ impl Packet {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     const GATEWAY: Mac = [2, 0, 0, 0, 0, 1];
 
@@ -316,10 +317,10 @@ mod tests {
         for length in 0..HEADER + 40 {
             let mut short = ip(OWN, PEER, 60);
             short.resize(length, 0);
-            assert!(matches!(
+            assert_matches!(
                 rules.route_frame(Some(&guest()), &short),
                 ForwardDecision::Gateway | ForwardDecision::Lost
-            ));
+            );
         }
     }
 }

@@ -69,7 +69,11 @@ mod tests {
         let offsets = mark_offsets(60 << 20, 8 << 30, 50 << 20);
         assert_eq!(offsets.first(), Some(&(60 << 20)));
         assert_eq!(offsets.last(), Some(&((8 << 30) - 4096)));
-        assert!(offsets.windows(2).all(|pair| pair[1] - pair[0] <= 50 << 20));
+        assert!(
+            offsets
+                .array_windows()
+                .all(|[first, next]| next - first <= 50 << 20)
+        );
         assert!(super::mark_offsets(0, 4 << 40, 1 << 20).len() <= 2049);
         assert_eq!(super::mark_offsets(8192, 8192, 1), [0_u64; 0]);
         assert_eq!(super::mark_offsets(0, 100, 1), [0_u64; 0]);

@@ -80,7 +80,7 @@ impl ImageFile {
         let unpacked = Medium::open(path, most).ok();
         let mut file = Self {
             path: path.to_owned(),
-            size: unpacked.as_ref().map(Medium::size).unwrap_or_default(),
+            size: unpacked.as_ref().map_or_default(Medium::size),
             unused: unpacked.as_ref().and_then(find_unused).unwrap_or_default(),
             unpacked,
         };

@@ -230,6 +230,7 @@ fn mount_point<'a>(line: &'a str, number: &str, device: &str) -> Option<&'a str>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn put(root: &Path, files: &[(&str, &str)]) {
         for (path, text) in files {
@@ -312,17 +313,17 @@ mod tests {
         let need = ByteSize::mib(60);
         let refusal = |at: usize| disks[at].refusal(need, false);
         assert_eq!(refusal(0), Some(DiskRefusal::ReadOnly));
-        assert!(matches!(refusal(1), Some(DiskRefusal::InUse(_))));
+        assert_matches!(refusal(1), Some(DiskRefusal::InUse(_)));
         assert!(disks[1].refusal(need, true).is_some());
         assert_eq!(refusal(2), None);
         let small = BlockDevice {
             size: 4096,
             ..disks[2].clone()
         };
-        assert!(matches!(
+        assert_matches!(
             small.refusal(need, false),
             Some(DiskRefusal::TooSmall { .. })
-        ));
+        );
         let none = BlockDevice {
             size: 0,
             ..disks[2].clone()

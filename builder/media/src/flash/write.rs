@@ -327,6 +327,7 @@ mod tests {
     use super::*;
     use imgbuild_formats::disk::{DiskImage, Extent};
     use imgbuild_formats::mbr;
+    use std::assert_matches;
     use std::io::Read as _;
 
     const SIZE: ByteSize = ByteSize::mib(6);
@@ -433,7 +434,7 @@ mod tests {
         let disk = disk();
         let preparation = WritePreparation::new(&disk, 5 << 20).unwrap();
         let error = write(&mut card, &disk, &preparation, &Events::none()).unwrap_err();
-        assert!(matches!(error, CardWriteError::TooSmall { .. }), "{error}");
+        assert_matches!(error, CardWriteError::TooSmall { .. });
         assert_eq!(card.order, [0_u64; 0]);
     }
 }

@@ -143,7 +143,7 @@ impl LocalCluster {
             Ok(()) => file.set_len(0)?,
         }
         let line = |node: &str, endpoint: &str, ssh: Option<SocketAddr>, board: &str| {
-            let ssh = ssh.map_or_else(String::new, |ssh| format!(" {ssh}"));
+            let ssh = ssh.map_or_default(|ssh| format!(" {ssh}"));
             format!("{node} {endpoint}{ssh}{board}\n")
         };
         let members = addresses.members.iter().map(|address| {

@@ -28,9 +28,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// back-to-back requests share a connection and its certificate.
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Timeout for each chunk of a snapshot.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+const CHUNK_TIMEOUT: Duration = Duration::from_mins(1);
 /// Timeout for rewriting the whole database: enough for 2 GiB on the slowest SD card.
-const REWRITE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const REWRITE_TIMEOUT: Duration = Duration::from_mins(30);
 /// Bytes a second that the slowest SD card reads from scattered pages.
 const SLOWEST_READ_RATE: u64 = 2 << 20;
 

@@ -50,7 +50,7 @@ pub(super) fn shake_hands(mut tls: ClientConfig, at: &Endpoint) -> Handshake {
         Err(error) => return Handshake::Failed(error.to_string()),
     };
     let error = stream.read_exact(&mut [0]).err();
-    let reason = error.as_ref().map(ToString::to_string).unwrap_or_default();
+    let reason = error.as_ref().map_or_default(ToString::to_string);
     if is_refused_certificate(&reason) || is_refused_as_expired(&reason) {
         return Handshake::Refused(reason);
     }

@@ -60,7 +60,7 @@ impl EtcdClient {
         Ok(kvs
             .into_iter()
             .map(|proto::KeyValue { key, value }| {
-                let key = key.strip_prefix(prefix).unwrap_or(&key).to_owned();
+                let key = key.trim_prefix(prefix).to_owned();
                 (key, value)
             })
             .collect())

@@ -187,9 +187,7 @@ impl<'a> NodePlan<'a> {
         (self.changes.effect == DeployEffect::Restart).then(|| PlannedReboot {
             node: self.node,
             protocol: self.state.protocol,
-            persistent: system
-                .map(|system| list_persistent_directories(&system.own))
-                .unwrap_or_default(),
+            persistent: system.map_or_default(|system| list_persistent_directories(&system.own)),
             system,
             is_rollback: matches!(self.source, DeploySource::Before(_)),
         })

@@ -320,7 +320,7 @@ mod tests {
             "{}",
             again.render_file_list()
         );
-        let entry = again.render_boot_entry(4, Duration::from_secs(60));
+        let entry = again.render_boot_entry(4, Duration::from_mins(1));
         assert!(
             entry.ends_with(
                 "efi /k.efi\noptions quiet a=b imgbuild.generation=4 imgbuild.trial=60\n"

@@ -144,6 +144,7 @@ pub(super) fn check(status: &EndpointStatus, to: EtcdVersion) -> Result<(), Vers
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn step(from: &str, stored: Option<&str>, to: &str) -> Result<(), VersionChangeError> {
         let mut status = EndpointStatus::default();
@@ -162,32 +163,30 @@ mod tests {
         ] {
             assert_eq!(step(from, None, to), Ok(()), "{from} {to}");
         }
-        assert!(matches!(
+        assert_matches!(
             step("3.5.30", None, "3.7.0"),
             Err(VersionChangeError::TooFar { next: 6, .. })
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             step("3.7.0", Some("3.5.0"), "3.5.30"),
             Err(VersionChangeError::TooFar { next: 6, .. })
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             step("3.5.25", None, "3.6.0"),
             Err(VersionChangeError::TooOld { .. })
-        ));
-        assert!(matches!(
-            step("3.6.10", None, "3.7.0"),
-            Err(VersionChangeError::TooOld { first, .. }) if first.to_string() == "3.6.11"
-        ));
+        );
+        assert_matches!(step("3.6.10", None, "3.7.0"),
+            Err(VersionChangeError::TooOld { first, .. }) if first.to_string() == "3.6.11");
         assert_eq!(step("3.6.11", None, "3.7.0"), Ok(()));
     }
 
     /// `downgrade enable` converts the members' data to the older schema.
     #[test]
     fn downgrade_needs_converted_data() {
-        assert!(matches!(
+        assert_matches!(
             step("3.6.16", Some("3.6.0"), "3.5.26"),
             Err(VersionChangeError::Back { .. })
-        ));
+        );
         assert_eq!(step("3.6.16", Some("3.5.0"), "3.5.26"), Ok(()));
     }
 }

@@ -229,6 +229,7 @@ fn judge_fingerprints(names: &[&str], prints: &[Fingerprint]) -> DataVerdict {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn only_a_majority_with_all_revisions_decides() {
@@ -246,7 +247,7 @@ mod tests {
             &[good, bad, worse],
             &[behind, good, behind],
         ] {
-            assert!(matches!(judge(prints), DataVerdict::Undecided(_)));
+            assert_matches!(judge(prints), DataVerdict::Undecided(_));
         }
     }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 pub(crate) const KEY: &str = "imgbuild/updates/turn";
 
 /// Time until the lock of a killed holder expires.
-pub(super) const LOCK_TTL: Duration = Duration::from_secs(60);
+pub(super) const LOCK_TTL: Duration = Duration::from_mins(1);
 /// Interval between the holder's heartbeats.
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 /// Polling interval while waiting for the lock.

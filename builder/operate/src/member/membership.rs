@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 
 /// Maximum time for a responsive learner to catch up: enough for 2 GiB over a slow network onto the
 /// slowest SD card.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(60);
 /// Interval between attempts to promote it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const SHOWN_LOG_LINES: u32 = 20;

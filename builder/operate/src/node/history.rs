@@ -139,12 +139,7 @@ impl NodeState {
                 .map(|(.., path)| path.clone())
                 .collect()
         };
-        let of = |number| {
-            self.generations
-                .get(&number)
-                .map(layers)
-                .unwrap_or_default()
-        };
+        let of = |number| self.generations.get(&number).map_or_default(layers);
         let factory = of(0);
         let has = |prefix: &str| {
             factory

@@ -89,7 +89,7 @@ impl RemoteNode<'_> {
                 node,
                 hook,
                 message,
-                output: String::from_utf8_lossy(&output.stdout).into_owned(),
+                output: String::from_utf8_lossy_owned(output.stdout),
             }),
             answer => answer.map(drop),
         }

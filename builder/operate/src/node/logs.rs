@@ -131,7 +131,7 @@ fn field_text(value: &Value) -> Option<String> {
     };
     let byte = |item: &Value| u8::try_from(item.as_u64()?).ok();
     match items.iter().map(byte).collect::<Option<Vec<u8>>>() {
-        Some(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
+        Some(bytes) => Some(String::from_utf8_lossy_owned(bytes)),
         None => field_text(items.last()?),
     }
 }

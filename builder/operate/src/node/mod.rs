@@ -85,7 +85,7 @@ use std::time::{Duration, Instant};
 pub const SSH_FAILURE: i32 = 255;
 
 /// Time allowed from a small board's first power-on until ssh works.
-pub const FIRST_BOOT_TIMEOUT: Duration = Duration::from_secs(300);
+pub const FIRST_BOOT_TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Copy, Debug)]
 pub struct RemoteNode<'a> {

@@ -15,7 +15,7 @@ const SOCKET: &str = "agent";
 const MAX_REQUEST: usize = 64 << 10;
 
 /// Idle timeout of a connection to the agent.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The agent's socket. Signing stops when it is dropped.
 #[derive(Debug)]

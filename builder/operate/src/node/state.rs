@@ -306,7 +306,7 @@ impl NodeState {
                 parts,
                 tries,
                 state: states.get(&number).copied().unwrap_or_else(inferred),
-                words: entry.map_or_else(String::new, |(.., words)| words.clone()),
+                words: entry.map_or_default(|(.., words)| words.clone()),
                 ..marks.remove(&number).unwrap_or_default()
             };
             state.generations.insert(number, generation);

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// After this time, the same command starts over instead of resuming.
-const MAX_RESUME_AGE: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_RESUME_AGE: Duration = Duration::from_hours(24);
 
 /// Reboots the request's nodes, and returns their names in that order.
 pub fn run(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {

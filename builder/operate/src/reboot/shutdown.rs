@@ -9,7 +9,7 @@ use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::request::BuildRequest;
 use std::time::Duration;
 
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Powers off the request's node, once the others have taken over its work. Returns its name.
 pub fn node(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {

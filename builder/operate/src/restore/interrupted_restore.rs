@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Maximum age of a restore that may be resumed. After longer, the members may have accepted new
 /// writes.
-const MAX_RESUME_AGE: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_RESUME_AGE: Duration = Duration::from_hours(24);
 
 /// Follows the snapshot's path in the marker, and precedes `NAME REVISION`.
 const SURVIVOR_LINE: &str = "\nsurvivor ";

@@ -27,7 +27,7 @@ pub struct SnapshotTime(PrimitiveDateTime);
 impl SnapshotTime {
     /// Parses `TIME` or `TIME.db`.
     fn parse(name: &str) -> Option<Self> {
-        let name = name.strip_suffix(".db").unwrap_or(name);
+        let name = name.trim_suffix(".db");
         PrimitiveDateTime::parse(name, NAME_FORMAT).ok().map(Self)
     }
 

@@ -222,11 +222,7 @@ impl<'a> Replacement<'a> {
             agent,
             ..
         } = plan.member;
-        let data = plan
-            .usage
-            .as_ref()
-            .map(|usage| usage.present)
-            .unwrap_or_default();
+        let data = plan.usage.as_ref().map_or_default(|usage| usage.present);
         let name = format!("{prefix}data-of-{node}");
         DiskCopy::save(request, agent, member.etcd.data_dir.as_str(), data, &name)
     }

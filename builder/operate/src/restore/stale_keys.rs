@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// An outage would have ended such leases anyway. Longer ones can hold data, such as flannel's
 /// subnets.
-const MAX_STALE_TTL: Duration = Duration::from_secs(5 * 60);
+const MAX_STALE_TTL: Duration = Duration::from_mins(5);
 
 /// The parts of a snapshot that were not restored.
 #[derive(Debug, Default)]

@@ -43,7 +43,7 @@ impl Default for RolloutOptions {
             ignore_unhealthy: Vec::new(),
             skip_before_restart: false,
             may_discard_data: false,
-            patience: Duration::from_secs(600),
+            patience: Duration::from_mins(10),
             clients: ClientOrder::First,
         }
     }

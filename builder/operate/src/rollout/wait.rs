@@ -21,7 +21,7 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 pub const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// Extra time on top of the trial: for the boot up to the initramfs, where the trial starts, and
 /// for ssh to return after a rollback.
-const REBOOT_MARGIN: Duration = Duration::from_secs(300);
+const REBOOT_MARGIN: Duration = Duration::from_mins(5);
 
 /// A node's state before a change.
 pub(super) struct Baseline {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 /// Timeout for electing a leader or for a member to catch up: several elections at the slowest
 /// setting.
-pub(crate) const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const SETTLE_TIMEOUT: Duration = Duration::from_mins(2);
 /// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

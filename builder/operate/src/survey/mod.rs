@@ -139,7 +139,7 @@ impl Survey {
         let alarms = leader
             .and_then(|_| client.alarms(chosen?.endpoint).ok())
             .unwrap_or_else(|| reported_alarms(answers.iter().flatten()));
-        let list = chosen.map(|one| one.list.clone()).unwrap_or_default();
+        let list = chosen.map_or_default(|one| one.list.clone());
         let members = merge_answers(addresses, answers, list);
         let strangers = members.iter().zip(is_stranger).filter(|(_, is)| *is);
         Self {

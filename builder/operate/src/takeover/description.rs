@@ -86,10 +86,7 @@ fn query_member<'a>(
     FoundMember {
         listed,
         version: status.map(|status| status.version),
-        names: certificate
-            .flatten()
-            .map(|it| it.alt_names())
-            .unwrap_or_default(),
+        names: certificate.flatten().map_or_default(|it| it.alt_names()),
     }
 }
 

@@ -8,6 +8,7 @@ mod pinned;
 use fs_err as fs;
 use imgbuild_base::Epoch;
 use imgbuild_pki::*;
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
@@ -381,22 +382,20 @@ fn rejects_invalid_specs() {
         change(&mut spec);
         ca.issue(&secret(), &spec).err().unwrap()
     };
-    assert!(matches!(
+    assert_matches!(
         issue(&|spec| spec.common_name = Some("x".repeat(65))),
         IssueError::CommonName(_, 65)
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         issue(&|spec| spec.common_name = Some(String::new())),
         IssueError::CommonName(_, 0)
-    ));
-    assert!(matches!(
-        issue(&|spec| spec.names.push(AltName::Dns("zürich".into()))),
-        IssueError::AltName(name) if name == "zürich"
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(issue(&|spec| spec.names.push(AltName::Dns("zürich".into()))),
+        IssueError::AltName(name) if name == "zürich");
+    assert_matches!(
         issue(&|spec| spec.validity = validity(4000)),
         IssueError::OutsideAuthority { .. }
-    ));
+    );
 }
 
 #[test]

@@ -142,7 +142,7 @@ impl ReleaseDraft<'_> {
         };
         // Without a signature, the shared parts are built again from the recipe's own inputs.
         let from = (self.key.map(PublicKey::to_line))
-            .map_or_else(String::new, |key| format!(" --from RELEASE --key {key}"));
+            .map_or_default(|key| format!(" --from RELEASE --key {key}"));
         let flash = match find_image(true) {
             Some(image) => format!(
                 "imgbuild flash --image RELEASE/{} /dev/sdX",

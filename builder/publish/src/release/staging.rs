@@ -271,6 +271,7 @@ fn first_unlisted(dir: &Path, prefix: &str, sums: &Sums) -> io::Result<Option<Pa
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn path(text: &str) -> ReleasePath {
         text.parse().unwrap()
@@ -320,7 +321,7 @@ mod tests {
         fs_err::write(target.join("mine"), "").unwrap();
         let error =
             StagingDir::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
-        assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
+        assert_matches!(error, ReleaseError::Foreign(_));
         assert!(target.join("mine").exists());
     }
 
@@ -333,10 +334,7 @@ mod tests {
         let mine = target.join("layers/mine");
         fs_err::write(&mine, "").unwrap();
         let error = second.publish().unwrap_err();
-        assert!(
-            matches!(&error, ReleaseError::Unlisted(file) if *file == mine),
-            "{error:?}"
-        );
+        assert_matches!(&error, ReleaseError::Unlisted(file) if *file == mine);
         assert!(mine.exists());
     }
 
@@ -348,7 +346,7 @@ mod tests {
         fs_err::write(target.join(MANIFEST), "{}").unwrap();
         let error =
             StagingDir::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
-        assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
+        assert_matches!(error, ReleaseError::Foreign(_));
     }
 
     #[test]

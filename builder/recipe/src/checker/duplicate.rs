@@ -18,7 +18,7 @@ struct TrimmedLine<'t> {
 impl<'t> TrimmedLine<'t> {
     /// Returns the name in `[name]` or `[[name]]`.
     fn section_name(&self) -> Option<&'t str> {
-        let name = self.text.strip_prefix('[')?.strip_suffix(']')?;
+        let name = self.text.strip_circumfix('[', ']')?;
         Some(name.trim_matches(['[', ']', ' ']))
     }
 

@@ -63,10 +63,7 @@ impl ValueContext<'_> {
                 format!("write it in brackets: {name} = {list}")
             }
             (Some(item), _, DeValue::Array(_)) => format!("write it without brackets: {item}"),
-            (Some(quoted), ..)
-                if text.as_deref()
-                    == quoted.strip_prefix('"').and_then(|it| it.strip_suffix('"')) =>
-            {
+            (Some(quoted), ..) if text.as_deref() == quoted.strip_circumfix('"', '"') => {
                 format!("write it in quotes: {quoted}")
             }
             (Some(bare), ..) if text.as_ref() == Some(&bare) => {

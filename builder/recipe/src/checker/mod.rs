@@ -72,7 +72,7 @@ impl Checker {
     /// Returns the locked default for the dotted `key`, or `today` if the lock has none.
     pub(crate) fn locked_default<'d>(&'d self, key: &str, today: &'d str) -> &'d str {
         // Node sections use the same keys as cluster sections.
-        let key = key.strip_prefix("node.").unwrap_or(key);
+        let key = key.trim_prefix("node.");
         self.defaults.get(key).unwrap_or(today)
     }
 

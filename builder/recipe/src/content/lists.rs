@@ -6,7 +6,7 @@ use crate::values::{AccountName, ModuleName, SysctlName};
 
 /// Returns the lines that are not blank or comments, with their line numbers.
 fn significant_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = text.trim_prefix('\u{feff}');
     text.lines()
         .zip(1..)
         .map(|(line, number)| (number, line.trim()))
@@ -21,7 +21,7 @@ pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
             Some((name, _)) => (name.trim(), true),
             None => (line, false),
         };
-        let bare = name.strip_prefix('-').unwrap_or(name);
+        let bare = name.trim_prefix('-');
         if !is_set && !line.starts_with('-') {
             return Err(ContentProblem::on_line(
                 number,

@@ -130,8 +130,7 @@ impl RecipeSource {
     fn find_defaults(&self, recipe: &toml::de::DeTable<'_>) -> LockedDefaults {
         match &self.origin {
             RecipeOrigin::File(path) => input::read_to_string(path.with_extension("lock"))
-                .map(|lock| LockedDefaults::of(recipe, &lock))
-                .unwrap_or_default(),
+                .map_or_default(|lock| LockedDefaults::of(recipe, &lock)),
             RecipeOrigin::Builtin { lock } => LockedDefaults::of(recipe, lock),
         }
     }
@@ -160,7 +159,7 @@ pub fn find(name: &str, dir: &Path) -> Result<RecipeSource, FindRecipeError> {
     if is_path && dir.join(name).exists() {
         return read_recipe(dir, Path::new(name));
     }
-    let stem = name.strip_suffix(".toml").unwrap_or(name);
+    let stem = name.trim_suffix(".toml");
     let own = candidate_files(stem).into_iter();
     if let Some(own) = own
         .filter(|_| !name.contains('/'))

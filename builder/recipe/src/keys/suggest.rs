@@ -37,8 +37,8 @@ pub(crate) fn host(text: &str) -> Option<String> {
 
 /// Like `host`, but keeps all labels.
 pub(crate) fn dotted_host(text: &str) -> Option<String> {
-    let bare = text.strip_prefix("https://").unwrap_or(text);
-    let bare = bare.strip_prefix("*.").unwrap_or(bare);
+    let bare = text.trim_prefix("https://");
+    let bare = bare.trim_prefix("*.");
     let bare = bare.split(['/', ':']).next().unwrap_or_default();
     if_valid::<San>(normalize_host_letters(bare))
 }
@@ -120,7 +120,7 @@ pub(crate) fn size(text: &str) -> Option<String> {
             format!("{}M", whole.parse::<u32>().ok()?.checked_mul(1024)? + 512)
         }
         (Some(_), _) => return None,
-        (None, unit) => format!("{number}{}", unit.map(String::from).unwrap_or_default()),
+        (None, unit) => format!("{number}{}", unit.map_or_default(String::from)),
     };
     if_valid::<ByteSize>(guess)
 }

@@ -104,7 +104,7 @@ fn apply_overrides(
     if let Some(kernel) = kernel? {
         base.kernel_package = kernel;
     }
-    let answers = debconf?.map(|found| found.value).unwrap_or_default();
+    let answers = debconf?.map_or_default(|found| found.value);
     let timezone = timezone?;
     if let Some(zone) = &timezone {
         check_answers(image, zone, &answers)?;

@@ -24,7 +24,7 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<ArtifactDeclaration,
     let mode = table.get_optional(&keys::MODE);
 
     let version = version?.map(|found| found.value);
-    let arch_names = arch_names?.map(|found| found.value).unwrap_or_default();
+    let arch_names = arch_names?.map_or_default(|found| found.value);
     let arch_name = arch_names.iter().find(|(name, _)| name.value == arch);
     let placeholders = Placeholders {
         table,
@@ -122,7 +122,7 @@ fn default_name(placement: &Placement, url: &DownloadUrl) -> ArtifactName {
         _ => {
             let words = url.file_name().split(['-', '_', '.']);
             let is_name = |word: &&str| {
-                let number = word.strip_prefix('v').unwrap_or(word);
+                let number = word.trim_prefix('v');
                 *word != "linux" && !number.starts_with(|c: char| c.is_ascii_digit())
             };
             let stem = |word: &&str| is_name(word) && !ARCHIVES.contains(&&*format!(".{word}"));

@@ -44,7 +44,7 @@ pub(super) fn read(
     let chosen = |given: Option<Located<Vec<Located<ListenAddress>>>>,
                   of: fn(&Listeners) -> &Vec<ListenAddress>| match given {
         Some(given) => given.value.into_iter().map(|found| found.value).collect(),
-        None => inherited.map(|all| of(all).clone()).unwrap_or_default(),
+        None => inherited.map_or_default(|all| of(all).clone()),
     };
     Ok(Listeners {
         client: chosen(client, |all| &all.client),

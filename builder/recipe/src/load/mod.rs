@@ -161,7 +161,7 @@ fn validate_then<T>(
     let (checker, chain) = (Checker::default(), ExtendsChain::default());
     let document = extend::load_document(&checker, &chain, written);
     let merged = document.as_ref().map(Spanned::get_ref);
-    let defaults = merged.map(find_defaults).unwrap_or_default();
+    let defaults = merged.map_or_default(find_defaults);
     let checker = checker.with_defaults(defaults.clone());
     let read = document.and_then(|document| Ok((read_recipe(&checker, &document)?, document)));
     let mistakes = checker.into_mistakes();

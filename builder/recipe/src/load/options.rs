@@ -63,7 +63,7 @@ fn look_up_option(
         None => {
             let flag = word.trim_start_matches('-').replace('_', "-");
             let flag = flag.to_ascii_lowercase();
-            let bare = flag.strip_prefix("etcd-").unwrap_or(&flag);
+            let bare = flag.trim_prefix("etcd-");
             let keyed =
                 etcd_options::find(bare).filter(|option| option.keeper != OptionOwner::Recipe);
             let help = match (keyed, closest_match(bare, options())) {
@@ -152,10 +152,10 @@ fn alternative_hint(option: &EtcdOption) -> String {
 
 /// Returns an option's name in `series`, if it differs by the `experimental-` prefix.
 fn renamed_in_series(word: &str, series: EtcdSeries) -> Option<&'static str> {
-    let bare = word.strip_prefix("experimental-").unwrap_or(word);
+    let bare = word.trim_prefix("experimental-");
     etcd_options::user_settable(Some(series))
         .map(|option| option.name)
-        .find(|name| name.strip_prefix("experimental-").unwrap_or(name) == bare)
+        .find(|name| name.trim_prefix("experimental-") == bare)
 }
 
 fn read_value(

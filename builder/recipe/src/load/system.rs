@@ -82,7 +82,7 @@ impl ClusterSystem {
                 .and_then(|tables| units::read(&tables, known.as_deref())),
             vars: root
                 .get_optional(&all::VARS)
-                .map(|vars| vars.map(|vars| vars.value).unwrap_or_default()),
+                .map(|vars| vars.map_or_default(|vars| vars.value)),
             access: root
                 .section(&all::ACCESS)
                 .and_then(|table| access::read(&table)),
@@ -164,8 +164,7 @@ impl ClusterSystem {
             files: merge_overrides(&shared_files, files, |one, other| one.path == other.path),
             units: merge_overrides(&shared_units, units, units::have_same_target),
             vars: vars?
-                .map(|own| own.value)
-                .unwrap_or_default()
+                .map_or_default(|own| own.value)
                 .with_inherited(self.vars()?),
         };
         let mut access = access?;

@@ -125,7 +125,7 @@ impl FromStr for Checksum {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        let digits = text.strip_prefix("sha256:").unwrap_or(text);
+        let digits = text.trim_prefix("sha256:");
         let digest = digits.to_ascii_lowercase().parse();
         digest
             .map(Self)

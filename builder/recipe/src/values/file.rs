@@ -189,7 +189,7 @@ impl FromStr for SourcePath {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         // Allow `..` only at the start, for files that several recipes share.
-        let mut down = text.strip_prefix("./").unwrap_or(text);
+        let mut down = text.trim_prefix("./");
         let mut path = String::new();
         while let Some(rest) = down.strip_prefix("../") {
             (down, path) = (rest, path + "../");

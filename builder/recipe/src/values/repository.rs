@@ -73,8 +73,8 @@ impl FromStr for RepositorySuite {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        let path = text.strip_prefix("./").unwrap_or(text);
-        match path.strip_suffix('/').unwrap_or(path) {
+        let path = text.trim_prefix("./");
+        match path.trim_suffix('/') {
             "" if text.ends_with('/') => Ok(Self("/".to_owned())),
             name if is_path(name) => Ok(Self(path.to_owned())),
             _ => Err(value_error(
@@ -133,6 +133,7 @@ impl FromStr for SigningKeyPath {
 mod tests {
     use super::*;
     use crate::values::testing::{bad, good};
+    use std::assert_matches;
 
     #[test]
     fn rejects_invalid_and_reserved_names() {
@@ -194,7 +195,7 @@ mod tests {
     fn every_suite_is_recognised_as_debian() {
         for suite in crate::resolved::Suite::ALL {
             let origin = PackageOrigin::of_suite(suite.as_str());
-            assert!(matches!(origin, PackageOrigin::Debian { .. }), "{suite}");
+            assert_matches!(origin, PackageOrigin::Debian { .. }, "{suite}");
         }
     }
 }

@@ -56,7 +56,7 @@ impl FromStr for KeyPattern {
     /// Rejects a key that ends with a slash, since it was probably intended as a prefix.
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._:@=+,%-".contains(&byte);
-        let keys = text.strip_suffix('*').unwrap_or(text);
+        let keys = text.trim_suffix('*');
         if !text.is_empty() && !text.ends_with('/') && keys.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {

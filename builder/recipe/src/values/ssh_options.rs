@@ -74,7 +74,7 @@ pub(super) fn are_known(options: &str) -> bool {
         match value {
             None => FLAGS.contains(&name.as_str()),
             Some(value) => {
-                let inner = value.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+                let inner = value.strip_circumfix('"', '"');
                 VALUES.contains(&name.as_str())
                     && inner.is_some_and(|it| name != "expiry-time" || is_time(it))
             }
@@ -85,7 +85,7 @@ pub(super) fn are_known(options: &str) -> bool {
 /// Whether sshd accepts `text` as a time: a date, an optional time of day, and an optional `Z` for
 /// UTC. sshd rejects a key with any other format.
 fn is_time(text: &str) -> bool {
-    let digits = text.strip_suffix('Z').unwrap_or(text);
+    let digits = text.trim_suffix('Z');
     matches!(digits.len(), 8 | 12 | 14) && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 

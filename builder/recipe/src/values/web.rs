@@ -58,7 +58,7 @@ pub(crate) fn parse_origin(text: &str) -> Option<(String, u16)> {
 /// Returns the address that etcd binds for a URL, which needs `localhost` or an IP address, and a
 /// port (embed's `checkBindURLs`).
 pub(crate) fn parse_listener(url: &str) -> Option<SocketAddr> {
-    let (host, port) = parse_origin(url.strip_suffix('/').unwrap_or(url))?;
+    let (host, port) = parse_origin(url.trim_suffix('/'))?;
     let address = match host.as_str() {
         "localhost" => Ipv4Addr::LOCALHOST.into(),
         host => host.parse().ok()?,

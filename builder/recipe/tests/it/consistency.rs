@@ -4,6 +4,7 @@
 use crate::common::{GOOD, rendered};
 use imgbuild_recipe::resolved::{Addressing, Warning};
 use imgbuild_recipe::{Recipe, load};
+use std::assert_matches;
 
 /// Returns the valid recipe with a second node. `cluster` is inserted before the nodes and `b` into
 /// the second node.
@@ -487,10 +488,7 @@ fn warns_if_sibling_recipes_share_a_cluster_name() {
         imgbuild_recipe::duplicate_cluster_warnings(&source, &recipe.cluster.name)
     };
     let same = of("a.toml");
-    assert!(
-        matches!(&same[..], [Warning::SameCluster { file, .. }] if file.ends_with("b.toml")),
-        "{same:?}"
-    );
+    assert_matches!(&same[..], [Warning::SameCluster { file, .. }] if file.ends_with("b.toml"));
     assert_eq!(of("c.toml"), []);
 }
 

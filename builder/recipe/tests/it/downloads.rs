@@ -3,6 +3,7 @@
 use crate::common::{GOOD, rendered};
 use imgbuild_recipe::resolved::ArtifactSource;
 use imgbuild_recipe::{LockInputs, load, public_recipe};
+use std::assert_matches;
 
 fn with(section: &str) -> String {
     format!("{GOOD}\n[[download]]\n{section}\n")
@@ -25,7 +26,7 @@ fn placeholders_follow_the_architecture() {
         let recipe = load(&text.replace("board = \"vm\"", image), "home.toml").unwrap();
         let source = &recipe.artifacts()[0].source;
         let url = format!("https://example.org/1.2/{expected}");
-        assert!(matches!(source, ArtifactSource::Download(it) if it.url.as_str() == url));
+        assert_matches!(source, ArtifactSource::Download(it) if it.url.as_str() == url);
     }
 }
 
@@ -35,7 +36,7 @@ fn architecture_name_may_be_empty() {
         with("url = 'https://example.org/k3s{arch}'\narch = { amd64 = '' }\npath = '/opt/x'");
     let recipe = load(&text, "home.toml").unwrap();
     let source = &recipe.artifacts()[0].source;
-    assert!(matches!(source, ArtifactSource::Download(it) if it.url.as_str().ends_with("/k3s")));
+    assert_matches!(source, ArtifactSource::Download(it) if it.url.as_str().ends_with("/k3s"));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests for resolving a recipe name to a file.
 
 use imgbuild_recipe::{RecipeOrigin, ambiguity_warning, find, list};
+use std::assert_matches;
 
 #[test]
 fn finds_recipes_by_path_by_name_and_built_in() {
@@ -21,7 +22,7 @@ fn finds_recipes_by_path_by_name_and_built_in() {
     );
     assert_eq!(find("recipes/home.toml", dir.path()).unwrap().name, "home");
     let builtin = find("pi-2node", dir.path()).unwrap();
-    assert!(matches!(builtin.origin, RecipeOrigin::Builtin { .. }));
+    assert_matches!(builtin.origin, RecipeOrigin::Builtin { .. });
 
     let names: Vec<String> = list(dir.path())
         .unwrap()

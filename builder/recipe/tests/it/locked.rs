@@ -7,6 +7,7 @@ use imgbuild_recipe::{
     read_lock,
 };
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -29,7 +30,7 @@ fn differences(recipe: &Recipe, lock: &str) -> Vec<String> {
 fn version_is_read_before_anything_else() {
     for rest in ["", "inputs = 1", "new = [", "[inputs]"] {
         let error = read_lock::<Lock>(&format!("version = 3\n{rest}"), "").unwrap_err();
-        assert!(matches!(error, ReadLockError::Newer(3)), "{rest}: {error}");
+        assert_matches!(error, ReadLockError::Newer(3), "{rest}: {error}");
     }
 }
 

@@ -5,6 +5,7 @@ use imgbuild_recipe::resolved::{
 };
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, Recipe, load};
+use std::assert_matches;
 
 /// Loads a three-node recipe. `network` is added to `[network]`, and each entry of `nodes` to one
 /// node.
@@ -215,14 +216,9 @@ fn wifi_carries_the_node_address_unless_the_node_is_wired() {
     assert_eq!(wifi.security, WifiSecurity::Wpa3);
     let mut warnings = texts(&recipe.warnings);
     warnings.retain(|warning| warning.contains("WPA3 probably does not work"));
-    assert!(
-        matches!(&warnings[..], [one] if one.starts_with("n2: ")),
-        "{warnings:?}"
-    );
+    assert_matches!(&warnings[..], [one] if one.starts_with("n2: "));
     assert_eq!(wifi.country.to_string(), "AT");
-    assert!(
-        matches!(&wifi.passphrase, PassphraseSource::Environment(name) if name.as_str() == "ATTIC")
-    );
+    assert_matches!(&wifi.passphrase, PassphraseSource::Environment(name) if name.as_str() == "ATTIC");
 }
 
 #[test]

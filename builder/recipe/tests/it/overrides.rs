@@ -10,6 +10,7 @@ use imgbuild_recipe::resolved::{
 };
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, RECIPE, Recipe, load, reference};
+use std::assert_matches;
 
 /// Loads a recipe with two nodes: `a` inherits the cluster's settings, and `b` has the given extra
 /// lines.
@@ -135,10 +136,10 @@ fn node_overrides_etcd_settings() {
          data_dir = \"/var/lib/b\"\nwal_dir = \"/var/lib/b-wal\"\nconfig = \"environment\"\n\
          config_path = \"/etc/b.env\"\ninsecure_local_listener = true",
     );
-    assert!(matches!(a.source, EtcdSource::Build { .. }));
+    assert_matches!(a.source, EtcdSource::Build { .. });
     assert_eq!(a.bin_dir.absolute(), "/usr/local/bin");
     assert!(!a.plain_local_listener);
-    assert!(matches!(b.source, EtcdSource::Release { .. }));
+    assert_matches!(b.source, EtcdSource::Release { .. });
     assert_eq!(b.version().unwrap().to_string(), "3.6.15");
     assert_eq!(b.bin_dir.absolute(), "/opt/etcd");
     assert_eq!(b.data_dir.absolute(), "/var/lib/b");
@@ -185,11 +186,9 @@ fn node_overrides_pki_settings() {
     let own =
         "[node.pki]\nlayout = \"kubeadm\"\nkey = \"rsa-2048\"\nleaf_days = 30\ngeneration = 2";
     let [a, b] = nodes(shared, own).map(|node| node.pki);
-    assert!(matches!(&a.layout, PkiLayout::Shared { dir } if dir.absolute() == "/etc/ssl/etcd"));
+    assert_matches!(&a.layout, PkiLayout::Shared { dir } if dir.absolute() == "/etc/ssl/etcd");
     assert_eq!(a.files.ca.as_str(), "our.pem");
-    assert!(
-        matches!(&b.layout, PkiLayout::Kubeadm { dir } if dir.absolute() == "/etc/kubernetes/pki")
-    );
+    assert_matches!(&b.layout, PkiLayout::Kubeadm { dir } if dir.absolute() == "/etc/kubernetes/pki");
     assert_eq!(b.files.ca.as_str(), "etcd/ca.crt");
     assert_eq!(
         (b.leaf.key, b.leaf.days, b.leaf.generation),

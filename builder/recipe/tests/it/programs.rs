@@ -155,7 +155,7 @@ fn is_accepted(program: &str, options: &[&str], text: &str) -> bool {
         .arg(Path::new(&file))
         .output()
         .unwrap();
-    let output = String::from_utf8_lossy(&ran.stderr).into_owned();
+    let output = String::from_utf8_lossy_owned(ran.stderr);
     !output.contains("own.conf:")
 }
 

@@ -11,6 +11,7 @@ use imgbuild_recipe::resolved::{
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, San};
 use imgbuild_recipe::{LockInputs, Recipe, builtin, load, reference};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::num::NonZeroU64;
 
 fn smallest(image: &str, rest: &str) -> Recipe {
@@ -41,10 +42,10 @@ fn defaults_depend_on_the_machine() {
         DiskSize::AtLeast(ByteSize::mib(1024))
     );
     assert_eq!(vm.image.components, [ArchiveComponent::Main]);
-    assert!(matches!(
+    assert_matches!(
         vm.nodes[0].member().unwrap().etcd.source,
         EtcdSource::Release { .. }
-    ));
+    );
     let tuning = vm.nodes[0].member().unwrap().tuning;
     assert_eq!((tuning.heartbeat_ms, tuning.election_ms), (100, 1000));
     assert_eq!(tuning.quota, None);
@@ -55,10 +56,10 @@ fn defaults_depend_on_the_machine() {
         pi.image.components,
         [ArchiveComponent::Main, ArchiveComponent::NonFreeFirmware]
     );
-    assert!(matches!(
+    assert_matches!(
         pi.nodes[0].member().unwrap().etcd.source,
         EtcdSource::Build { .. }
-    ));
+    );
     let tuning = pi.nodes[0].member().unwrap().tuning;
     assert_eq!((tuning.heartbeat_ms, tuning.election_ms), (500, 5000));
 
@@ -262,10 +263,8 @@ fn resolves_every_kind_of_certificate() {
         "board = \"vm\"\n[pki]\nca_cert = \"../ca.crt\"\nca_key = \"/ca.key\"",
         "",
     );
-    assert!(matches!(
-        &own.pki.authority,
-        PkiAuthority::Own { cert, key: Some(key), .. } if (cert.as_str(), key.as_str()) == ("../ca.crt", "/ca.key")
-    ));
+    assert_matches!(&own.pki.authority,
+        PkiAuthority::Own { cert, key: Some(key), .. } if (cert.as_str(), key.as_str()) == ("../ca.crt", "/ca.key"));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use imgbuild_base::Arch;
 use imgbuild_recipe::resolved::{Board, ConfigStyle, ConsoleAccess, EtcdSource, PkiLayout};
 use imgbuild_recipe::{LockInputs, Recipe, builtin};
+use std::assert_matches;
 
 fn shipped(name: &str) -> Recipe {
     let source = builtin::ALL.iter().find(|one| one.name == name).unwrap();
@@ -27,12 +28,12 @@ fn shipped_recipes_have_the_expected_settings() {
         ["controller-0 192.168.1.20", "controller-1 192.168.1.40"]
     );
     let etcd = two.nodes[1].member().unwrap().etcd;
-    assert!(matches!(etcd.source, EtcdSource::Build { .. }));
+    assert_matches!(etcd.source, EtcdSource::Build { .. });
     assert!(!etcd.plain_local_listener);
     assert_eq!(etcd.config, ConfigStyle::Flags);
     assert_eq!(etcd.bin_dir.absolute(), "/usr/local/bin");
     let layout = &two.nodes[1].pki.layout;
-    assert!(matches!(layout, PkiLayout::Shared { dir } if dir.absolute() == "/etc/etcd"));
+    assert_matches!(layout, PkiLayout::Shared { dir } if dir.absolute() == "/etc/etcd");
     assert_eq!(two.warnings, []);
 
     for (name, board, arch, nodes) in [
@@ -53,10 +54,7 @@ fn shipped_recipes_have_the_expected_settings() {
         );
         assert_eq!(recipe.nodes.len(), nodes);
         assert_eq!(recipe.cluster.name.as_str(), name);
-        assert!(matches!(
-            recipe.nodes[0].pki.layout,
-            PkiLayout::Kubeadm { .. }
-        ));
+        assert_matches!(recipe.nodes[0].pki.layout, PkiLayout::Kubeadm { .. });
         assert_eq!(recipe.warnings, []);
     }
 }

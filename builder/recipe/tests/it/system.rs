@@ -5,6 +5,7 @@ use crate::common::{changed, rendered};
 use imgbuild_recipe::resolved::{ConsoleAccess, ContentSource, StartMode, UnitAction};
 use imgbuild_recipe::values::PackageName;
 use imgbuild_recipe::{LockInputs, load, schema};
+use std::assert_matches;
 
 const HASH: &str = "$6$saltsalt$qFmFH.bQmmtXzyBY0s9v7Oicd2z4XSIecDzlB5KiA2/jctKu9YterLp8wwnSq.qc.eoxqOmSuNp2xS0ktL3nh/";
 const KEY: &str =
@@ -98,9 +99,7 @@ content = "[Service]\nNice=1\n"
 fn nodes_inherit_and_override_system_settings() {
     let recipe = load(&everything(), "all.toml").unwrap();
     let [a, b] = &recipe.nodes[..] else { panic!() };
-    assert!(
-        matches!(&a.access.console, ConsoleAccess::Login { root_password } if root_password.expose() == HASH)
-    );
+    assert_matches!(&a.access.console, ConsoleAccess::Login { root_password } if root_password.expose() == HASH);
     assert_eq!(a.access.ssh.as_ref().unwrap().keys[0].line(), KEY);
     assert_eq!(
         (&b.access.console, &b.access.ssh),
@@ -189,9 +188,7 @@ fn node_files_and_units_merge_over_the_cluster() {
             "etc/motd 0644 root:root false"
         ]
     );
-    assert!(
-        matches!(a.system.files[0].content.data(), Some(ContentSource::Text(text)) if text == "Hello.\n")
-    );
+    assert_matches!(a.system.files[0].content.data(), Some(ContentSource::Text(text)) if text == "Hello.\n");
     let sources: Vec<String> = b.system.sources().map(ToString::to_string).collect();
     assert_eq!(sources, ["motd", "units/backup.timer"]);
 

@@ -3,6 +3,7 @@
 use crate::common::{GOOD, changed};
 use imgbuild_recipe::resolved::{ClientAccess, ClusterRole};
 use imgbuild_recipe::{LockInputs, Recipe, load};
+use std::assert_matches;
 
 /// Returns the valid recipe plus a second node with these lines.
 fn with_second(lines: &str) -> String {
@@ -45,7 +46,7 @@ fn non_member_has_etcd_binaries_but_no_settings() {
     assert_eq!(members, ["a"]);
     let client = &recipe.nodes[1];
     assert_eq!(client.etcd_binaries(), recipe.nodes[0].etcd_binaries());
-    assert!(matches!(client.part, ClusterRole::Client { .. }));
+    assert_matches!(client.part, ClusterRole::Client { .. });
     let files: Vec<String> = client
         .certificates()
         .iter()

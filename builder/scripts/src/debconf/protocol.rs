@@ -127,7 +127,7 @@ impl Debconf {
         }
         let template = question.and_then(|question| self.templates.get(&question.template));
         // `choices-c` is the untranslated form of `choices`.
-        let plain = field.strip_suffix("-c").unwrap_or(field);
+        let plain = field.trim_suffix("-c");
         let found = template.and_then(|template| template.field(field).or(template.field(plain)));
         match found {
             Some(text) => make_reply(DONE, &self.expand_variables(name, text)),

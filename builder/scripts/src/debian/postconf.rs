@@ -57,7 +57,7 @@ fn get_parameter(text: &str, name: &str) -> String {
     let set = line.and_then(|line| line.split_once('='));
     let default = || DEFAULTS.iter().find(|(known, _)| *known == name).copied();
     set.or_else(default)
-        .map_or_else(String::new, |(_, value)| value.trim().to_owned())
+        .map_or_default(|(_, value)| value.trim().to_owned())
 }
 
 /// Replaces a parameter's line, including its continuation lines. Returns `None` if the parameter

@@ -371,8 +371,7 @@ impl<'a> Installation<'a> {
 fn read_declared_triggers(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
     let text = deb
         .control_file(ControlFile::Triggers)
-        .map(|bytes| decode(bytes))
-        .unwrap_or_default();
+        .map_or_default(|bytes| decode(bytes));
     DeclaredTriggers::parse(&text).map_err(|source| InstallError::Triggers {
         package: deb.name().to_owned(),
         source,

@@ -53,7 +53,7 @@ impl PamProfile {
                         && !field.contains(char::is_whitespace)
                         && (value.is_empty() || value.starts_with(char::is_whitespace)) =>
                 {
-                    current = field.strip_suffix("-Final").unwrap_or(field).to_owned();
+                    current = field.trim_suffix("-Final").to_owned();
                     let value = value.trim().to_owned();
                     profile.fields.insert(current.clone(), value);
                 }
@@ -160,7 +160,7 @@ fn collect_block<'a>(
 
 /// Renders a stack from its template. Returns `None` if the template lacks the block markers.
 pub(crate) fn render_stack(template: &str, stack: &str, profiles: &[PamProfile]) -> Option<String> {
-    let kind = stack.strip_suffix("-noninteractive").unwrap_or(stack);
+    let kind = stack.trim_suffix("-noninteractive");
     let mut text = String::new();
     let mut lines = template.lines();
     for (opening, name, closing) in BLOCKS {

@@ -314,7 +314,7 @@ impl ArithmeticParser<'_, '_> {
         let text = text.trim();
         let (negative, digits) = match text.strip_prefix('-') {
             Some(digits) => (true, digits),
-            None => (false, text.strip_prefix('+').unwrap_or(text)),
+            None => (false, text.trim_prefix('+')),
         };
         match parse_integer(digits) {
             _ if text.is_empty() => Ok(0),

@@ -178,11 +178,7 @@ impl Shell<'_> {
         index: &ShellWord,
         quoted: bool,
     ) -> Result<ParameterValue, Unwind> {
-        let scalar = || {
-            self.parameter_text(name)
-                .map(|text| vec![text])
-                .unwrap_or_default()
-        };
+        let scalar = || self.parameter_text(name).map_or_default(|text| vec![text]);
         let values = self.arrays.get(name).cloned().unwrap_or_else(scalar);
         match index.as_literal() {
             Some("@") => return Ok(ParameterValue::List(values)),

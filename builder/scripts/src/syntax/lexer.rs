@@ -253,7 +253,7 @@ impl Lexer {
             } else {
                 &line
             };
-            if content.strip_suffix('\n').unwrap_or(content) == document.delimiter {
+            if content.trim_suffix('\n') == document.delimiter {
                 break;
             }
             text.push_str(content);

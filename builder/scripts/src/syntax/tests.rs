@@ -1,5 +1,6 @@
 use super::ast::{CommandKind, ParameterOperation, WordPart};
 use super::{Dialect, ScriptParser};
+use std::assert_matches;
 
 fn parse(source: &str) -> Result<usize, String> {
     let mut parser = ScriptParser::new(source, 1, Dialect::Posix);
@@ -61,9 +62,9 @@ fn parses_parameter_operations() {
             part => panic!("{part:?}"),
         })
         .collect();
-    assert!(matches!(operations[0], ("x", ParameterOperation::Length)));
-    assert!(matches!(operations[1], ("#", ParameterOperation::Plain)));
-    assert!(matches!(
+    assert_matches!(operations[0], ("x", ParameterOperation::Length));
+    assert_matches!(operations[1], ("#", ParameterOperation::Plain));
+    assert_matches!(
         operations[2],
         (
             "x",
@@ -73,7 +74,7 @@ fn parses_parameter_operations() {
                 ..
             }
         )
-    ));
+    );
 }
 
 #[test]

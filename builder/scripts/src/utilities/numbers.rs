@@ -97,7 +97,7 @@ struct ExprParser<'w> {
 }
 
 fn is_true(value: &str) -> bool {
-    let digits = value.strip_prefix('-').unwrap_or(value);
+    let digits = value.trim_prefix('-');
     !(value.is_empty() || (!digits.is_empty() && digits.chars().all(|char| char == '0')))
 }
 
@@ -191,7 +191,7 @@ impl ExprParser<'_> {
 fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, SyntaxError> {
     let too_large = || SyntaxError::Unsupported("such a large number".to_owned());
     let parse = |text: &str| {
-        let digits = text.strip_prefix('-').unwrap_or(text);
+        let digits = text.trim_prefix('-');
         let is_integer = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
         is_integer.then(|| text.parse::<i128>().map_err(|_| too_large()))
     };

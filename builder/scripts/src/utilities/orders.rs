@@ -13,11 +13,7 @@ fn split_digits(text: &str) -> (&str, &str) {
 pub(super) fn compare_numbers(one: &str, two: &str, has_units: bool) -> Ordering {
     let [(sign, one), (other_sign, two)] = [one, two].map(|text| {
         let text = text.trim_start_matches([' ', '\t']);
-        let (whole, rest) = split_digits(
-            text.strip_prefix('-')
-                .unwrap_or(text)
-                .trim_start_matches('0'),
-        );
+        let (whole, rest) = split_digits(text.trim_prefix('-').trim_start_matches('0'));
         let (fraction, rest) = rest.strip_prefix('.').map_or(("", rest), split_digits);
         let fraction = fraction.trim_end_matches('0');
         let letter = rest.chars().next().filter(|_| has_units);

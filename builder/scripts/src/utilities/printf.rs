@@ -262,7 +262,7 @@ impl<'a> FormatPrinter<'a> {
         let trimmed = text.trim_start();
         let (negative, digits) = match trimmed.strip_prefix('-') {
             Some(digits) => (true, digits),
-            None => (false, trimmed.strip_prefix('+').unwrap_or(trimmed)),
+            None => (false, trimmed.trim_prefix('+')),
         };
         let (digits, radix) = match digits
             .strip_prefix("0x")

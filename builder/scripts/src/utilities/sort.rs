@@ -121,11 +121,13 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         order => order,
     };
     if options.has("cC") {
-        let sorted = all.windows(2).all(|pair| match full(&pair[0], &pair[1]) {
-            Ordering::Less => true,
-            Ordering::Equal => !options.has("u"),
-            Ordering::Greater => false,
-        });
+        let sorted = all
+            .array_windows()
+            .all(|[line, next]| match full(line, next) {
+                Ordering::Less => true,
+                Ordering::Equal => !options.has("u"),
+                Ordering::Greater => false,
+            });
         return Ok(CommandStatus::of(sorted));
     }
     if options.has("m")

@@ -264,7 +264,7 @@ impl TestEvaluator<'_> {
 
 fn number(text: &str) -> Result<i64, String> {
     let trimmed = text.trim();
-    let digits = trimmed.strip_prefix('+').unwrap_or(trimmed);
+    let digits = trimmed.trim_prefix('+');
     digits
         .parse()
         .map_err(|_| format!("Illegal number: {text}"))

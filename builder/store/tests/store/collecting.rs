@@ -5,6 +5,7 @@ use imgbuild_base::{Digest, Events};
 use imgbuild_store::{
     Coverage, GcPolicy, RootContent, RootOwner, StepKey, StepKind, StepOutput, Store, StoreError,
 };
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::Path;
@@ -103,7 +104,7 @@ fn gc_keeps_rooted_and_recent_entries() {
     }
     age(&store.path().join("partial").join(partial.to_string()), 40);
 
-    let month = Some(Duration::from_secs(30 * 86_400));
+    let month = Some(Duration::from_hours(30 * 24));
     let dry = GcPolicy {
         older_than: month,
         dry_run: true,
@@ -188,10 +189,10 @@ fn gc_removes_dangling_results_and_fails_on_unreadable_roots() {
     assert_eq!(store.gc(&policy()).unwrap().results, [step]);
     fs_err::write(store.path().join("roots/r"), "what is this\n").unwrap();
     let refused = store.gc(&policy()).unwrap_err();
-    assert!(matches!(refused, StoreError::Io { .. }), "{refused:?}");
+    assert_matches!(refused, StoreError::Io { .. });
     fs_err::write(store.path().join("roots/r"), "{\"owner\": 1}\n").unwrap();
     let refused = store.gc(&policy()).unwrap_err();
-    assert!(matches!(refused, StoreError::Io { .. }), "{refused:?}");
+    assert_matches!(refused, StoreError::Io { .. });
 }
 
 #[test]
@@ -227,17 +228,14 @@ fn same_named_recipes_have_separate_roots() {
         })
     };
     let refused = forget("prod").unwrap_err();
-    assert!(
-        matches!(refused, StoreError::AmbiguousRoot { .. }),
-        "{refused:?}"
-    );
+    assert_matches!(refused, StoreError::AmbiguousRoot { .. });
     assert!(refused.to_string().contains("/there/prod.toml"));
     forget("/here/prod.toml").unwrap();
     assert_eq!(left(&store, &steps), [false, true]);
     forget("prod").unwrap();
     assert_eq!(left(&store, &steps), [false, false]);
     let refused = forget("prod").unwrap_err();
-    assert!(matches!(refused, StoreError::NoRoot { .. }), "{refused:?}");
+    assert_matches!(refused, StoreError::NoRoot { .. });
 }
 
 #[test]
@@ -272,7 +270,7 @@ fn legacy_roots_can_be_kept_forgotten_and_replaced() {
 fn gc_fails_while_the_store_is_in_use() {
     let (_directory, store) = fresh();
     let other = Store::open(store.path(), &Events::none()).unwrap();
-    assert!(matches!(store.gc(&policy()), Err(StoreError::InUse { .. })));
+    assert_matches!(store.gc(&policy()), Err(StoreError::InUse { .. }));
     assert!(
         store
             .gc(&GcPolicy {
@@ -283,7 +281,7 @@ fn gc_fails_while_the_store_is_in_use() {
     );
     drop(other);
     let writer = store.writer().unwrap();
-    assert!(matches!(store.gc(&policy()), Err(StoreError::InUse { .. })));
+    assert_matches!(store.gc(&policy()), Err(StoreError::InUse { .. }));
     drop(writer);
     store.gc(&policy()).unwrap();
     store.put(b"still usable").unwrap();
@@ -321,7 +319,7 @@ fn workspaces_are_removed_when_old_or_too_large() {
     age(&old, 10);
     assert_eq!(store.du().unwrap().workspaces.bytes, 10);
     let after_a_week = GcPolicy {
-        older_than: Some(Duration::from_secs(7 * 86_400)),
+        older_than: Some(Duration::from_hours(7 * 24)),
         ..policy()
     };
     assert_eq!(store.gc(&after_a_week).unwrap().freed, 5);

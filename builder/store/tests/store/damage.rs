@@ -3,6 +3,7 @@
 use crate::common::{expected, fresh, hearing, key, object_path, read, replace, result};
 use imgbuild_base::{Digest, Events};
 use imgbuild_store::{CorruptObject, ExpectedObject, Realised, Store, StoreError};
+use std::assert_matches;
 use std::path::Path;
 
 /// A description and a function that corrupts an object accordingly.
@@ -62,7 +63,7 @@ fn corrupt_objects_are_treated_as_missing_and_rebuilt() {
         let made = store.realise(&step, "libc6", || {
             Ok::<_, StoreError>(result(&store, "unpack:libc6", b"content"))
         });
-        assert!(matches!(made.unwrap(), Realised::Built(_)), "{damage}");
+        assert_matches!(made.unwrap(), Realised::Built(_), "{damage}");
         let again = store.output(&given, "out").unwrap().unwrap();
         assert_eq!(&again.bytes()[..], b"content", "{damage}");
         assert!(store.verify(false).unwrap().corrupt.is_empty(), "{damage}");
@@ -130,10 +131,7 @@ fn result_is_valid_only_while_its_objects_exist() {
     assert_eq!(store.result(&step).unwrap(), None);
     assert_eq!(&mapped[..], b"layer", "a mapping outlives its file");
     let refused = store.record(&step, &given).unwrap_err();
-    assert!(
-        matches!(refused, StoreError::MissingObject { len: 5, .. }),
-        "{refused:?}"
-    );
+    assert_matches!(refused, StoreError::MissingObject { len: 5, .. });
     fs_err::write(object.path(), b"lay").unwrap();
     assert_eq!(store.result(&step).unwrap(), None, "a short object is none");
 }

@@ -9,6 +9,7 @@ use common::{expected, fresh, key, policy, read, result};
 use imgbuild_base::{Digest, Event, Events};
 use imgbuild_store::{Realised, StepResult, Store, StoreError};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
@@ -88,13 +89,13 @@ fn mismatched_content_is_discarded() {
     let mut writer = store.partial_writer(promised).unwrap();
     writer.write_all(b"right").unwrap();
     let refused = writer.commit_expecting(promised, Some(6)).unwrap_err();
-    assert!(matches!(
+    assert_matches!(
         refused,
         StoreError::Mismatch {
             expected_len: Some(6),
             ..
         }
-    ));
+    );
     assert_eq!(read(&store, promised), None);
     assert_eq!(read(&store, Digest::of(b"wrong")), None);
     assert!(store.partial_writer(promised).unwrap().is_empty());
@@ -156,7 +157,7 @@ fn concurrent_threads_build_a_step_once() {
     let again = store.realise(&step, "etcd", || -> Result<StepResult, StoreError> {
         panic!("it is in the store")
     });
-    assert!(matches!(again.unwrap(), Realised::Cached(_)));
+    assert_matches!(again.unwrap(), Realised::Cached(_));
 }
 
 #[test]
@@ -191,11 +192,11 @@ fn failed_step_records_nothing_and_can_be_retried() {
         path: "boom".into(),
     };
     let failed = store.realise(&step, "etcd", || Err::<StepResult, _>(boom()));
-    assert!(matches!(failed, Err(StoreError::InUse { .. })));
+    assert_matches!(failed, Err(StoreError::InUse { .. }));
     let built = store.realise(&step, "etcd", || {
         Ok::<_, StoreError>(result(&store, "etcd", b"b"))
     });
-    assert!(matches!(built.unwrap(), Realised::Built(_)));
+    assert_matches!(built.unwrap(), Realised::Built(_));
 }
 
 #[test]
@@ -210,10 +211,7 @@ fn rejects_foreign_directories_and_other_versions() {
     let directory = tempfile::tempdir().unwrap();
     fs_err::write(directory.path().join("letter.txt"), "dear").unwrap();
     let refused = Store::open(directory.path(), &Events::none()).unwrap_err();
-    assert!(
-        matches!(refused, StoreError::NotAStore { .. }),
-        "{refused:?}"
-    );
+    assert_matches!(refused, StoreError::NotAStore { .. });
     let left: Vec<_> = fs_err::read_dir(directory.path()).unwrap().collect();
     assert_eq!(left.len(), 1, "nothing was put there");
 
@@ -236,27 +234,18 @@ fn read_only_store_allows_reads_and_rejects_writes() {
     assert!(reader.is_read_only());
     assert!(reader.result(&step).unwrap().is_some());
     assert!(reader.verify(false).unwrap().is_sound());
-    assert!(matches!(reader.writer(), Err(StoreError::ReadOnly { .. })));
-    assert!(matches!(
+    assert_matches!(reader.writer(), Err(StoreError::ReadOnly { .. }));
+    assert_matches!(
         reader.partial_writer(step.digest()),
         Err(StoreError::ReadOnly { .. })
-    ));
-    assert!(matches!(
-        reader.lock(&step, "x"),
-        Err(StoreError::ReadOnly { .. })
-    ));
-    assert!(matches!(
-        reader.gc(&policy()),
-        Err(StoreError::ReadOnly { .. })
-    ));
-    assert!(matches!(
-        reader.verify(true),
-        Err(StoreError::ReadOnly { .. })
-    ));
+    );
+    assert_matches!(reader.lock(&step, "x"), Err(StoreError::ReadOnly { .. }));
+    assert_matches!(reader.gc(&policy()), Err(StoreError::ReadOnly { .. }));
+    assert_matches!(reader.verify(true), Err(StoreError::ReadOnly { .. }));
     let refused = reader.put(b"y").unwrap_err().to_string();
     assert!(refused.contains("--store"), "{refused}");
     let missing = Store::open_read_only(&store.path().join("none"), &Events::none());
-    assert!(matches!(missing, Err(StoreError::Io { .. })));
+    assert_matches!(missing, Err(StoreError::Io { .. }));
 }
 
 #[test]

@@ -105,6 +105,7 @@ mod tests {
     use bytes::Bytes;
     use imgbuild_base::{Epoch, TreePath};
     use imgbuild_formats::boot_partition::raspberry_pi::start_file;
+    use std::assert_matches;
     use std::collections::BTreeMap;
 
     static NO_TREES: BTreeMap<String, Bytes> = BTreeMap::new();
@@ -254,30 +255,24 @@ mod tests {
         base.efi = None;
         base.firmware = Tree::new();
         let error = build(&base, &options(Board::Vm, Arch::Amd64, &overlays, &[])).unwrap_err();
-        assert!(
-            matches!(
-                error,
-                BootError::Missing {
-                    package: "systemd-boot-efi",
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            BootError::Missing {
+                package: "systemd-boot-efi",
+                ..
+            }
         );
         let error = build(
             &base,
             &options(Board::RaspberryPi, Arch::Arm64, &overlays, &[]),
         )
         .unwrap_err();
-        assert!(
-            matches!(
-                error,
-                BootError::Missing {
-                    package: "raspi-firmware",
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            BootError::Missing {
+                package: "raspi-firmware",
+                ..
+            }
         );
     }
 }

@@ -272,6 +272,7 @@ fn put_all(tree: &mut Tree, from: Tree) {
 mod tests {
     use super::*;
     use crate::{Overlays, testing};
+    use std::assert_matches;
 
     #[test]
     fn composes_packages_into_a_root_file_system() {
@@ -427,15 +428,12 @@ mod tests {
             all_modules: false,
         };
         let error = compose(&request).unwrap_err();
-        assert!(
-            matches!(
-                error,
-                ComposeError::Missing {
-                    what: "a kernel",
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            ComposeError::Missing {
+                what: "a kernel",
+                ..
+            }
         );
     }
 }

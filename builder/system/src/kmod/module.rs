@@ -164,6 +164,7 @@ pub(super) fn parse_key_values(bytes: &[u8]) -> Vec<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     /// Builds an ELF file whose symbol table refers to one name `count` times (System V ABI,
     /// chapter 4).
@@ -212,7 +213,7 @@ mod tests {
         // 120 MB of names in a 108 kB file.
         let elf = elf_with_symbols(&"x".repeat(60_000), 2_000);
         let error = KernelModule::read("a.ko", &elf).unwrap_err();
-        assert!(matches!(error, ModuleError::Names { .. }), "{error}");
+        assert_matches!(error, ModuleError::Names { .. });
     }
 
     #[test]
@@ -221,6 +222,6 @@ mod tests {
         let bomb: Bytes = zstd::encode_all(zeros, 1).unwrap().into();
         assert!(bomb.len() < 50_000, "{}", bomb.len());
         let error = KernelModule::read("a.ko.zst", &bomb).unwrap_err();
-        assert!(matches!(error, ModuleError::TooLarge { .. }), "{error}");
+        assert_matches!(error, ModuleError::TooLarge { .. });
     }
 }

@@ -489,8 +489,7 @@ fn list_companions(module: &KernelModule) -> impl Iterator<Item = String> {
 pub(crate) fn builtin_modules(tree: &Tree, dir: &str) -> BTreeSet<String> {
     let text = tree
         .file(&format!("{dir}/modules.builtin"))
-        .map(|bytes| String::from_utf8_lossy(bytes).into_owned())
-        .unwrap_or_default();
+        .map_or_default(|bytes| String::from_utf8_lossy(bytes).into_owned());
     text.lines()
         .filter_map(|line| name_of(&TreePath::new(line).ok()?))
         .collect()

@@ -3,6 +3,7 @@
 use super::*;
 use crate::{Overlays, testing};
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
@@ -170,10 +171,7 @@ fn reports_all_missing_modules_at_once() {
     let early = |name| want(name, LoadStage::Early);
     let wanted = [early("gone"), early("vfat"), early("lost"), maybe];
     let error = select(&tree, VERSION, &wanted).unwrap_err();
-    assert!(
-        matches!(&error, SelectError::Missing { names, .. } if *names == ["gone", "lost"]),
-        "{error}"
-    );
+    assert_matches!(&error, SelectError::Missing { names, .. } if *names == ["gone", "lost"]);
 }
 
 #[test]

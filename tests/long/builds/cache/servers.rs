@@ -51,7 +51,7 @@ fn misbehaving_server_does_not_affect_the_build() {
         assert!(output.contains(says), "{directory} {manner:?}: {output}");
         assert!(!output.contains("root:"), "{output}");
         assert!(
-            took < Duration::from_secs(60),
+            took < Duration::from_mins(1),
             "{directory} {manner:?}: {took:?}"
         );
         team.judge(machine.path());

@@ -113,8 +113,7 @@ fn changed_rights(one: (&Side<'_>, &Record), other: (&Side<'_>, &Record)) -> Opt
         };
         let capabilities = record
             .capabilities
-            .map(|set| format!(" with {set:?}"))
-            .unwrap_or_default();
+            .map_or_default(|set| format!(" with {set:?}"));
         format!("{mode}{}{capabilities}", side.owner(record))
     };
     let (left, right) = (described(one), described(other));

@@ -85,7 +85,7 @@ source = "app.deb"
     #[track_caller]
     pub(super) fn warnings(&self, line: &str) -> String {
         let output = run(&mut self.command(line));
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert!(output.status.success(), "{printed}");
         printed
     }

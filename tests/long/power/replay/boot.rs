@@ -104,7 +104,7 @@ impl<'a> Boot<'a> {
     }
 
     fn text(&self, path: &str) -> Result<String, String> {
-        Ok(String::from_utf8_lossy(&self.file(path)?).into_owned())
+        Ok(String::from_utf8_lossy_owned(self.file(path)?))
     }
 
     pub(super) fn first(&self) -> First {
@@ -241,7 +241,7 @@ impl<'a> Boot<'a> {
         let starts = |number: u32| -> Result<bool, String> {
             Ok(config.starts_with(&self.file(&self.start_of(number)?)?))
         };
-        let lines = String::from_utf8_lossy(&config).into_owned();
+        let lines = String::from_utf8_lossy_owned(config);
         for key in ["kernel", "cmdline"] {
             self.file(value(&lines, key)?)?;
         }

@@ -52,7 +52,7 @@ impl VolumeFile {
         file.read_exact_at(&mut self.content, 0).unwrap();
         match output.status.code() {
             Some(0 | 1) => Ok(&self.content),
-            _ => Err(String::from_utf8_lossy(&output.stdout).into_owned()),
+            _ => Err(String::from_utf8_lossy_owned(output.stdout)),
         }
     }
 }

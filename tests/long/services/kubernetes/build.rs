@@ -10,7 +10,7 @@ use std::time::Duration;
 const RECIPE: &str = "kubernetes-3node";
 pub(crate) const NODES: [&str; 3] = ["kube-0", "kube-1", "kube-2"];
 /// The limit for a build. Compiling the programs takes about 30 CPU minutes.
-pub(super) const BUILD_TIMEOUT: Duration = Duration::from_secs(3 * 3600);
+pub(super) const BUILD_TIMEOUT: Duration = Duration::from_hours(3);
 
 pub(super) const WORKER: &str = "worker-0";
 

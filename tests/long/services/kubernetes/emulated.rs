@@ -7,6 +7,7 @@ use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::qemu::ChangedQemu;
 use crate::support::{imgbuild, run, scratch};
+use std::assert_matches;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -15,8 +16,8 @@ use std::time::{Duration, Instant};
 const NODES: [&str; 2] = ["kube-0", WORKER];
 
 /// The limit for each step until pods run, on emulated processors that the nodes share.
-const TIMEOUT: Duration = Duration::from_secs(3600);
-const LATER_TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_hours(1);
+const LATER_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Emulated nodes miss the default deadlines, and take many minutes to start all controllers.
 const SLOW_FLAGS: &str = r#"
@@ -103,7 +104,7 @@ impl Access {
         let mut last_error = String::new();
         loop {
             let output = run(&mut command);
-            let text = String::from_utf8_lossy(&output.stdout).into_owned();
+            let text = String::from_utf8_lossy_owned(output.stdout);
             if output.status.success() && holds(&text) {
                 eprintln!("after {:.0?}: {text}", started.elapsed());
                 return text;
@@ -201,10 +202,7 @@ fn nodes_become_ready_and_run_pods() {
     });
     let refused = run(&mut access.shell(&request("kubelet")));
     // TLS ended during or right after the handshake (curl(1), "Exit codes").
-    assert!(
-        matches!(refused.status.code(), Some(35 | 52 | 55 | 56)),
-        "{refused:?}"
-    );
+    assert_matches!(refused.status.code(), Some(35 | 52 | 55 | 56));
 
     // The API server reaches the kubelets, a node the pods of another, and kube-proxy a service.
     access.until(access.kubectl("logs daemonset/sleeper"), any);

@@ -18,7 +18,7 @@ use std::process::Command;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-pub(crate) const TRIAL: Duration = Duration::from_secs(900);
+pub(crate) const TRIAL: Duration = Duration::from_mins(15);
 /// The part of a Pi's `config.txt` after the start file.
 pub(crate) const PI_SETTINGS: &str = "enable_uart=1\n";
 

@@ -17,7 +17,7 @@ fn refusals_of_a_real_etcd_are_recognised() {
     assert!(!client.create_role(at, "role").unwrap());
     assert_eq!(client.role_permissions(at, "unknown").unwrap(), None);
 
-    let lease = client.grant_lease(at, Duration::from_secs(600)).unwrap();
+    let lease = client.grant_lease(at, Duration::from_mins(10)).unwrap();
     client.revoke_lease(at, lease).unwrap();
     assert!(
         client

@@ -274,7 +274,7 @@ fn run_in_terminal(command: &Command, answers: &str) -> (bool, String) {
     // Keep the terminal open until the program exits.
     let output = child.wait_with_output().unwrap();
     drop(input);
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let text = String::from_utf8_lossy_owned(output.stdout);
     (output.status.success(), text)
 }
 

@@ -3,6 +3,7 @@
 use crate::support::fixtures::inputs::{files_below, sha256};
 use crate::support::vm::secured_node::shell_in;
 use crate::support::{extract_boot, must, run, unsquash};
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -105,6 +106,6 @@ pub(crate) fn search(dir: &Path, paths: &[&str]) -> String {
     let mut grep = Command::new("grep");
     grep.current_dir(dir).env("LC_ALL", "C");
     let output = run(grep.args(["-raoFf", "markers"]).args(paths));
-    assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    assert_matches!(output.status.code(), Some(0 | 1));
+    String::from_utf8_lossy_owned(output.stdout)
 }

@@ -18,7 +18,7 @@ fn table(heading: &str) -> Vec<Vec<String>> {
         .lines()
         .skip_while(|line| !line.starts_with("|---"))
         .skip(1)
-        .map_while(|line| line.strip_prefix("| ")?.strip_suffix(" |"))
+        .map_while(|line| line.strip_circumfix("| ", " |"))
         .map(|row| row.split(" | ").map(str::to_owned).collect())
         .collect();
     assert!(!rows.is_empty(), "no table under {heading}");

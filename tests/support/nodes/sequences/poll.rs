@@ -5,7 +5,7 @@ use std::time::Duration;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// For a step that takes seconds on an idle machine.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 pub(super) fn poll<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> Result<T, String> {
     let deadline = Deadline::after(TIMEOUT);

@@ -76,8 +76,8 @@ pub(super) fn sort(
             one.cmp(other)
         }
     });
-    for pair in keyed.windows(2) {
-        values::check_order(&pair[0].0, &pair[1].0)?;
+    for [(first, _), (second, _)] in keyed.array_windows() {
+        values::check_order(first, second)?;
     }
     Ok(keyed.into_iter().map(|(_, item)| item).collect())
 }

@@ -9,6 +9,7 @@ use fs_err as fs;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_cluster::{CLOCK_FLOOR, ClockError, ComposeNodeError, check_clock, first_start};
 use imgbuild_recipe::Recipe;
+use std::assert_matches;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tempfile::TempDir;
@@ -314,14 +315,8 @@ fn certificates_must_be_valid_at_the_clock_floor() {
     };
     // Certificates start a day before the lock's epoch and end 3650 days after it.
     assert_eq!(at(NOW - 86_400), Ok(()));
-    assert!(matches!(
-        at(NOW - 86_401),
-        Err(ClockError::NotYetValid { .. })
-    ));
-    assert!(matches!(
-        at(NOW + 3651 * 86_400),
-        Err(ClockError::Expired { .. })
-    ));
+    assert_matches!(at(NOW - 86_401), Err(ClockError::NotYetValid { .. }));
+    assert_matches!(at(NOW + 3651 * 86_400), Err(ClockError::Expired { .. }));
     tree.remove(&floor);
     assert_eq!(check_clock(&tree), Err(ClockError::NoFloor));
 }
@@ -338,20 +333,20 @@ fn rejects_unsuitable_directories() {
                 .unwrap()
         })
     };
-    assert!(matches!(
+    assert_matches!(
         fails(&|recipe| member(&mut recipe.nodes[0]).etcd.data_dir = "var/my data".parse().unwrap()),
         ComposeNodeError::Path(_, "the data directory")
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         fails(&|recipe| member(&mut recipe.nodes[0]).etcd.data_dir = "srv/etcd".parse().unwrap()),
         ComposeNodeError::DataDirectory(_)
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         fails(
             &|recipe| member(&mut recipe.nodes[0]).etcd.bin_dir = "usr/local/sbin".parse().unwrap()
         ),
         ComposeNodeError::BinDirectory(_)
-    ));
+    );
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn should_keep(request: &BuildRequest, name: &str, state: &ImageState) -> bool {
     if name.starts_with(thin::BASE) {
         return !is_complete(ImageFormat::Qcow2Thin);
     }
-    let own = name.strip_prefix(libvirt::DIRECTORY).unwrap_or(name);
+    let own = name.trim_prefix(libvirt::DIRECTORY);
     let whose = own.split_once('.').map_or(own, |(whose, _)| whose);
     let whose = state.owner.as_deref().unwrap_or(whose);
     let is_for_all = [os_list::NAME, libvirt::NETWORK, libvirt::SCRIPT].contains(&own);
@@ -145,7 +145,7 @@ fn is_renamed(request: &BuildRequest, name: &str, node: &NodeName) -> bool {
     if has_name.is_some_and(|rest| rest.starts_with('.')) {
         return false;
     }
-    let image = name.strip_suffix(".bmap").unwrap_or(name);
+    let image = name.trim_suffix(".bmap");
     let ends = |format: &ImageFormat| format.suffix().filter(|suffix| image.ends_with(suffix));
     // `.thin.qcow2` is also a `.qcow2`.
     let format = ImageFormat::ALL

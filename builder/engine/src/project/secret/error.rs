@@ -56,7 +56,7 @@ pub enum SecretFileError {
 }
 
 fn record_suffix(record: Option<&SecretRecord>) -> String {
-    record.map_or_else(String::new, |record| format!(": {record}"))
+    record.map_or_default(|record| format!(": {record}"))
 }
 
 /// Hint that explains the effect of `--new-secret`.

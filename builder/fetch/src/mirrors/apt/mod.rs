@@ -93,7 +93,7 @@ fn downloaded_origin(root: &Path, uri: &str, suite: &str) -> Option<String> {
 /// apt-pkg/contrib/strutl.cc).
 fn list_name(uri: &str) -> Option<String> {
     let (_scheme, rest) = uri.split_once(':')?;
-    let rest = rest.strip_prefix("//").unwrap_or(rest);
+    let rest = rest.trim_prefix("//");
     let (authority, path) = rest.split_once('/')?;
     let host = authority.rsplit('@').next()?;
     let mut name = String::new();

@@ -251,7 +251,7 @@ async fn answer(stream: &mut TcpStream, reply: Reply, range: Option<usize>) -> s
     stream.write_all(&part[..sent.min(part.len())]).await?;
     stream.flush().await?;
     if stall {
-        tokio::time::sleep(Duration::from_secs(60)).await;
+        tokio::time::sleep(Duration::from_mins(1)).await;
     }
     Ok(())
 }

@@ -87,8 +87,7 @@ pub(super) fn machines() -> ArgValueCompleter {
         let text = current.to_string_lossy();
         let node = text
             .split_once('=')
-            .map(|(node, _)| format!("{node}="))
-            .unwrap_or_default();
+            .map_or_default(|(node, _)| format!("{node}="));
         let named = ImitatedMachine::names_and_descriptions().map(|(name, about)| {
             CompletionCandidate::new(format!("{node}{name}")).help(Some(about.into()))
         });
@@ -132,8 +131,7 @@ fn offered_nodes(current: &OsStr) -> Vec<CompletionCandidate> {
     let nodes = named_recipe(typed_words())
         .and_then(|name| imgbuild_recipe::find(&name, Path::new("")).ok())
         .and_then(|source| source.load().ok())
-        .map(|settled| settled.recipe.nodes)
-        .unwrap_or_default();
+        .map_or_default(|settled| settled.recipe.nodes);
     let named = nodes.iter().map(|node| {
         CompletionCandidate::new(node.name.as_str()).help(Some(node.address.to_string().into()))
     });

@@ -337,7 +337,7 @@ mod tests {
         all.build();
         for (of, _, line) in EXAMPLES {
             for command in line.split("; ").flat_map(|line| line.split(" && ")) {
-                let command = command.strip_prefix("sudo ").unwrap_or(command);
+                let command = command.trim_prefix("sudo ");
                 let words = command
                     .split(' ')
                     .take_while(|word| !["|", ">"].contains(word));

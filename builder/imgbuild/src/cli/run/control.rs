@@ -14,7 +14,7 @@ use std::time::Duration;
 pub(super) const FILE: &str = ".control";
 
 /// Reply timeout. A command may need to copy a node's image first.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+const REPLY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The result of a command.
 pub(super) type CommandReply = Result<String, String>;

@@ -193,7 +193,7 @@ pub(super) fn output_key(
             keep_out_of_git(PrivateFile::File(out), &terminal.events());
             terminal.print_result(&format!("wrote {}", out.display()));
         }
-        None => terminal.print_result(text.strip_suffix('\n').unwrap_or(text)),
+        None => terminal.print_result(text.trim_suffix('\n')),
     }
     terminal.print_json(&Message::SecretKey(messages::secret::DerivedKey {
         path: out.map(Path::to_owned),

@@ -92,7 +92,7 @@ pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
 
 /// Whether etcd's unit can write `file` and its directory will exist.
 fn is_writable(at: &MemberContext<'_>, file: &str, makes_directories: bool) -> bool {
-    let file = file.strip_prefix("file://").unwrap_or(file);
+    let file = file.trim_prefix("file://");
     // The unit starts etcd in its data directory.
     if !file.starts_with('/') {
         return !file.contains('/');

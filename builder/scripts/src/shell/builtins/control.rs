@@ -179,7 +179,7 @@ fn is_signal(text: &str) -> bool {
         "XFSZ", "VTALRM", "PROF", "WINCH", "IO", "SYS",
     ];
     let upper = text.to_ascii_uppercase();
-    let name = upper.strip_prefix("SIG").unwrap_or(&upper);
+    let name = upper.trim_prefix("SIG");
     NAMES.contains(&name)
         || matches!(name, "ERR" | "DEBUG" | "RETURN")
         || text.parse::<u32>().is_ok_and(|number| number <= 64)

@@ -278,11 +278,7 @@ fn expand_format(
         let piece = match letter {
             '%' => "%".to_owned(),
             'p' => path.to_owned(),
-            'P' => path
-                .strip_prefix(start)
-                .unwrap_or(path)
-                .trim_start_matches('/')
-                .to_owned(),
+            'P' => path.trim_prefix(start).trim_start_matches('/').to_owned(),
             'f' => path.rsplit('/').next().unwrap_or(path).to_owned(),
             'h' => path
                 .rsplit_once('/')

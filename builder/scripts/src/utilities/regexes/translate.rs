@@ -227,7 +227,7 @@ impl Translator<'_> {
             '{',
             &format!(
                 "{{{from},{}}}",
-                to.map(|number| number.to_string()).unwrap_or_default()
+                to.map_or_default(|number| number.to_string())
             ),
         )
     }

@@ -56,7 +56,7 @@ impl Judge<'_> {
 
     fn backups(&self) -> Vec<u64> {
         let script = self.scenario.backups.as_ref();
-        let printed = script.map_or_else(String::new, |script| self.scenario.node.sh(script));
+        let printed = script.map_or_default(|script| self.scenario.node.sh(script));
         let numbers = printed.split_whitespace();
         numbers.map(|number| number.parse().unwrap()).collect()
     }

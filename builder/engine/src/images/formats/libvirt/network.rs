@@ -17,9 +17,7 @@ pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
     let host = host_address(cluster.recipe);
     let ip = host
         .zip(cluster.recipe.subnet)
-        .map_or_else(String::new, |(host, subnet)| {
-            ip_xml(cluster, host, subnet.prefix_len())
-        });
+        .map_or_default(|(host, subnet)| ip_xml(cluster, host, subnet.prefix_len()));
     format!(
         "<network>\n  <name>{}</name>\n{forward}{ip}</network>\n",
         cluster.name

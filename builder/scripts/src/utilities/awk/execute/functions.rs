@@ -55,7 +55,7 @@ impl AwkInterpreter<'_> {
         for argument in arguments {
             values.push(self.evaluate(call, argument)?);
         }
-        let text = |at: usize| values.get(at).map(AwkValue::to_text).unwrap_or_default();
+        let text = |at: usize| values.get(at).map_or_default(AwkValue::to_text);
         let number = |at: usize| values.get(at).map_or(0.0, AwkValue::to_number);
         Ok(match name {
             "length" if values.is_empty() => {
@@ -228,7 +228,7 @@ impl AwkInterpreter<'_> {
 
 /// The first value is the format.
 fn apply_format(call: &Invocation<'_>, values: &[AwkValue]) -> Result<String, StatementExit> {
-    let format = values.first().map(AwkValue::to_text).unwrap_or_default();
+    let format = values.first().map_or_default(AwkValue::to_text);
     let text = format_values(&format, values.get(1..).unwrap_or_default());
     text.ok_or_else(|| call.unknown_argument(&format).into())
 }

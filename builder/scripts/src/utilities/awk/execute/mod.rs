@@ -314,8 +314,7 @@ impl<'p> AwkInterpreter<'p> {
                 let keys: Vec<String> = self
                     .arrays
                     .get(&array)
-                    .map(|array| array.keys().cloned().collect())
-                    .unwrap_or_default();
+                    .map_or_default(|array| array.keys().cloned().collect());
                 for own in keys {
                     self.set_variable(key, AwkValue::Input(own));
                     if !self.run_loop_body(call, body)? {

@@ -89,9 +89,6 @@ impl AwkInterpreter<'_> {
     }
 
     pub(super) fn text_of(&self, name: &str) -> String {
-        self.variables
-            .get(name)
-            .map(AwkValue::to_text)
-            .unwrap_or_default()
+        self.variables.get(name).map_or_default(AwkValue::to_text)
     }
 }
