@@ -11,7 +11,7 @@
 # make check                    these, and clippy, generated files, licences, duplicate crates
 # make audit                    before a release: also known vulnerabilities of crates, which needs the internet
 # make docs                     generate the reference pages and build the book: target/book/index.html
-# make bench                    the figures that docs/contributing/performance.md claims, against the field's tools
+# make bench PARTS=operations   the figures of docs/contributing/performance.md: the named parts of benches/run, or all
 # make locks                    before a release: update the locks of the built-in recipes
 # make install PREFIX=/usr/local     the program, its manual pages and completions
 # make dist                     static binaries for x86_64 and aarch64, and archives to install from
@@ -173,7 +173,7 @@ check-docs:
 	  fresh docs/output.schema.json "--output --schema"
 
 bench: build
-	bash benches/run $(IMGBUILD)
+	bash benches/run $(IMGBUILD) $(PARTS)
 
 # New clusters start from these locks, so they must not say that certificates were renewed.
 locks: quick

@@ -5,7 +5,7 @@ use crate::support::fixtures::inputs::{
     scratch_beside_store, small_copy, sums,
 };
 use crate::support::tools::browser::Browser;
-use crate::support::{imgbuild, must, must_fail, scratch, tool};
+use crate::support::{imgbuild, must, scratch};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;

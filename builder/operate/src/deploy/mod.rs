@@ -186,7 +186,7 @@ impl<'a> NodePlan<'a> {
         let system = self.source.system().filter(|_| self.installs_build());
         (self.changes.effect == DeployEffect::Restart).then(|| PlannedReboot {
             node: self.node,
-            protocol: self.state.protocol,
+            can_carry: self.state.can_carry(),
             persistent: system.map_or_default(|system| list_persistent_directories(&system.own)),
             system,
             is_rollback: matches!(self.source, DeploySource::Before(_)),

@@ -137,7 +137,7 @@ impl<'a> DeployPlanner<'a> {
         let mut members = self.recipe.members();
         members.any(|member| member.name.as_str() == node.name)
             && self.survey.failure_tolerance().is_none()
-            && (state.protocol == 0 || !node.problems_or_failure().is_empty())
+            && (!state.judges_etcd() || !node.problems_or_failure().is_empty())
     }
 
     /// Warns if the deploy leaves no space for a new kernel, which would end the security updates.

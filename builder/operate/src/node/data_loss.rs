@@ -9,8 +9,6 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 const MAX_LISTED: usize = 8;
-/// The first version of the agent's protocol with the actions `carry` and `set-aside`.
-const CARRY_PROTOCOL: u32 = 10;
 const DISCARD_HINT: &str = "To reboot and lose it, pass --discard-data-in-ram";
 
 /// Decides whether nodes may reboot.
@@ -24,7 +22,8 @@ pub(crate) struct DataGuard<'a> {
 /// A reboot that a command intends.
 pub(crate) struct PlannedReboot<'a> {
     pub(crate) node: RemoteNode<'a>,
-    pub(crate) protocol: u32,
+    /// See [`super::NodeState::can_carry`].
+    pub(crate) can_carry: bool,
     /// The directories that persist after it. Empty if it brings no new ones.
     pub(crate) persistent: Vec<String>,
     /// The system that it boots, if that is a new build.
@@ -65,7 +64,7 @@ impl DataGuard<'_> {
             let loss = self.find_loss(reboot)?;
             match reboot.find_need() {
                 Need::Recovery => None,
-                Need::Repair if reboot.protocol >= CARRY_PROTOCOL => None,
+                Need::Repair if reboot.can_carry => None,
                 Need::Repair | Need::None => Some(loss),
             }
         });
@@ -161,7 +160,7 @@ impl DataGuard<'_> {
         if let Some((finding, remedy)) = describe_data(name, &find(None)?) {
             return Ok(Some(Loss { finding, remedy }));
         }
-        if reboot.protocol >= CARRY_PROTOCOL {
+        if reboot.can_carry {
             return Ok(None);
         }
         let mut filled = Vec::new();

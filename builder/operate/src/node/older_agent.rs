@@ -1,14 +1,32 @@
-//! Everything that is specific to agents from before [`super::protocol::OLDEST_SERVED`].
+//! What older agents can do, by their protocol version. Other modules ask here, and compare no versions. A fact
+//! that an agent does not report is `None` or empty in its [`NodeState`].
 //!
-//! Such a node answers `status`, and accepts one change: a whole deploy with a reboot. Every agent has
+//! A node from before [`OLDEST_SERVED`] answers `status`, and accepts one change: a whole deploy with a reboot. Every agent has
 //! the actions that this needs. For the other requests on the way, this module stands in.
 
-use super::protocol::OLDEST_SERVED;
 use super::{LayerEntries, NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode, state};
+
+/// The oldest version whose nodes take every command. Older ones need a deploy first.
+const OLDEST_SERVED: u32 = 9;
 
 impl NodeState {
     pub const fn is_outdated(&self) -> bool {
         self.protocol < OLDEST_SERVED
+    }
+
+    /// Whether the agent can tell that its own etcd is down.
+    pub(crate) const fn judges_etcd(&self) -> bool {
+        self.protocol >= 1
+    }
+
+    /// Whether the agent can carry files in RAM over a reboot.
+    pub(crate) const fn can_carry(&self) -> bool {
+        self.protocol >= 10
+    }
+
+    /// Whether the agent keeps a list of etcd's users that replaces the system's.
+    pub(super) const fn stores_users(&self) -> bool {
+        self.protocol >= 11
     }
 }
 

@@ -3,8 +3,6 @@
 /// The protocol version of the current agent. A release that fixes nodes' scripts increases it, so
 /// that `status` asks for a deploy.
 pub const PROTOCOL_VERSION: u32 = 11;
-/// The oldest version whose nodes take every command. Older ones need a deploy first.
-pub(super) const OLDEST_SERVED: u32 = 9;
 
 /// `EX_USAGE`, `EX_TEMPFAIL` and `EX_PROTOCOL` of sysexits.h.
 const EXIT_UNKNOWN_ACTION: i32 = 64;

@@ -6,9 +6,6 @@ use imgbuild_cluster::ETCD_USERS;
 use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
 use zeroize::Zeroizing;
 
-/// The first protocol whose agents store a list.
-const STORES_USERS: u32 = 11;
-
 /// Users and roles, in the format of `overlays/etcd/users`.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct UserList {
@@ -99,7 +96,7 @@ fn runs_deployed_layer(state: &NodeState) -> bool {
 impl RemoteNode<'_> {
     pub(crate) fn read_users(&self, data_dir: &TreePath) -> Result<NodeUsers, NodeError> {
         let state = self.generations()?;
-        let users = if state.protocol >= STORES_USERS {
+        let users = if state.stores_users() {
             NodeUsers::parse(&Zeroizing::new(self.request(&format!("users {data_dir}"))?))
         } else {
             self.infer_users(&state)?

@@ -129,7 +129,7 @@ impl Reboot<'_> {
     fn planned(&self) -> Option<PlannedReboot<'_>> {
         (!self.is_done).then(|| PlannedReboot {
             node: self.node,
-            protocol: self.state.protocol,
+            can_carry: self.state.can_carry(),
             persistent: Vec::new(),
             system: None,
             is_rollback: false,

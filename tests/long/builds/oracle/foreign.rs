@@ -35,7 +35,7 @@ pub(super) fn differences(judged: &Judged, debs: &[UnpackedDeb], arch: Arch) -> 
                 What::File {
                     text: Some(text), ..
                 } => {
-                    let text = String::from_utf8_lossy_owned(text);
+                    let text = String::from_utf8_lossy(&text).into_owned();
                     What::file(renamed(&text, arch).into())
                 }
                 what => what,

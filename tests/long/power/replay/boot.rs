@@ -104,7 +104,7 @@ impl<'a> Boot<'a> {
     }
 
     fn text(&self, path: &str) -> Result<String, String> {
-        Ok(String::from_utf8_lossy_owned(self.file(path)?))
+        Ok(String::from_utf8_lossy(&self.file(path)?).into_owned())
     }
 
     pub(super) fn first(&self) -> First {
@@ -241,7 +241,7 @@ impl<'a> Boot<'a> {
         let starts = |number: u32| -> Result<bool, String> {
             Ok(config.starts_with(&self.file(&self.start_of(number)?)?))
         };
-        let lines = String::from_utf8_lossy_owned(config);
+        let lines = String::from_utf8_lossy(&config).into_owned();
         for key in ["kernel", "cmdline"] {
             self.file(value(&lines, key)?)?;
         }

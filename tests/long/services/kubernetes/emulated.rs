@@ -104,7 +104,7 @@ impl Access {
         let mut last_error = String::new();
         loop {
             let output = run(&mut command);
-            let text = String::from_utf8_lossy_owned(output.stdout);
+            let text = String::from_utf8_lossy(&output.stdout).into_owned();
             if output.status.success() && holds(&text) {
                 eprintln!("after {:.0?}: {text}", started.elapsed());
                 return text;
