@@ -54,6 +54,7 @@ measure_operations() (
   time_operation "snapshot" snapshot site site.db
   time_operation "defrag" defrag site
   time_operation "updates" updates site
+  write_site three
   time_operation "deploy --reboot" deploy site --reboot
   time_operation "restore" restore site site.db --confirm site
   touch nodes/n3/off
@@ -62,5 +63,5 @@ measure_operations() (
   rm nodes/n3/off
   time_operation "member replace, with the boot" member site replace n3
   await_health
-  time_operation "shutdown" shutdown site --yes
+  time_operation "shutdown" shutdown site --confirm site
 )
