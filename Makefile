@@ -168,6 +168,7 @@ check-docs:
 	@fresh() { target/debug/imgbuild reference $$2 | cmp - $$1 \
 	    || { echo "$$1 is out of date: run make docs" >&2; exit 1; }; }; \
 	  fresh docs/recipe-reference.md; \
+	  fresh docs/etcd-options.md --etcd-options; \
 	  fresh docs/recipe.schema.json --schema; \
 	  fresh docs/output.md --output; \
 	  fresh docs/output.schema.json "--output --schema"
@@ -190,6 +191,7 @@ dist-test: dist test-packages
 # The committed copies of what the program says of itself, which a test compares; then the book.
 docs: quick
 	$(QUICK) reference > docs/recipe-reference.md
+	$(QUICK) reference --etcd-options > docs/etcd-options.md
 	$(QUICK) reference --schema > docs/recipe.schema.json
 	$(QUICK) reference --output > docs/output.md
 	$(QUICK) reference --output --schema > docs/output.schema.json

@@ -155,12 +155,14 @@ fn run_within(command: &mut Command, timeout: Duration) -> Output {
 #[track_caller]
 pub fn commands(args: &[&str]) -> Vec<String> {
     let help = must(imgbuild().args(args).arg("--help"));
+    let rare = help.lines().filter_map(|line| line.strip_prefix("Also: "));
     let listed: Vec<String> = help
         .lines()
         .skip_while(|line| !["Commands:", "Build:"].contains(line))
         .skip(1)
         .take_while(|line| !line.is_empty())
         .filter_map(|line| line.strip_prefix("  ")?.split_whitespace().next())
+        .chain(rare.flat_map(|line| line.split(", ")))
         .filter(|name| *name != "help")
         .map(str::to_owned)
         .collect();

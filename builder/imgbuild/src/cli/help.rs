@@ -54,6 +54,17 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ),
 ];
 
+/// Commands that the list only names.
+const RARE: [&str; 7] = [
+    "graph",
+    "reproduce",
+    "node-layer",
+    "replace-disk",
+    "fleet",
+    "man",
+    "completions",
+];
+
 /// The `imgbuild help` topic for the shared options.
 const SHARED: &str = "options";
 
@@ -107,7 +118,7 @@ fn format_command_groups(grammar: &Command) -> String {
     let mut text = String::new();
     for (group, commands) in GROUPS {
         let _ = writeln!(text, "{group}:");
-        for name in commands {
+        for name in commands.iter().filter(|name| !RARE.contains(name)) {
             let about = grammar
                 .find_subcommand(name)
                 .and_then(Command::get_about)
@@ -115,6 +126,7 @@ fn format_command_groups(grammar: &Command) -> String {
             let _ = writeln!(text, "  {name:<12} {about}");
         }
     }
+    let _ = writeln!(text, "Also: {}", RARE.join(", "));
     text.push_str(
         "\n`imgbuild help COMMAND` shows its options, `imgbuild help options` shared ones.",
     );

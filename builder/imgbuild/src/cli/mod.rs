@@ -234,8 +234,16 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Reproduce { name } => reproduce::reproduce(terminal, &global, &name),
         CliCommand::Completions { shell } => program::completions(terminal, shell),
         CliCommand::Man { dir } => program::man(terminal, &dir),
-        CliCommand::Reference { output, schema } => {
-            let topic = if output { Topic::Output } else { Topic::Recipe };
+        CliCommand::Reference {
+            output,
+            etcd_options,
+            schema,
+        } => {
+            let topic = match (output, etcd_options) {
+                (true, _) => Topic::Output,
+                (_, true) => Topic::EtcdOptions,
+                _ => Topic::Recipe,
+            };
             program::reference(terminal, topic, schema)
         }
     }

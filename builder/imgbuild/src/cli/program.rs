@@ -56,7 +56,7 @@ pub(crate) fn reference(terminal: &Terminal, topic: Topic, schema: bool) -> Resu
     let mut message = Reference::default();
     if schema {
         let schema = match topic {
-            Topic::Recipe => imgbuild_recipe::schema(),
+            Topic::Recipe | Topic::EtcdOptions => imgbuild_recipe::schema(),
             Topic::Output => messages::schema(),
         };
         terminal.print_result(&serde_json::to_string_pretty(&schema).map_err(PrintError::Json)?);
@@ -64,6 +64,7 @@ pub(crate) fn reference(terminal: &Terminal, topic: Topic, schema: bool) -> Resu
     } else {
         let text = match topic {
             Topic::Recipe => imgbuild_recipe::reference(),
+            Topic::EtcdOptions => imgbuild_recipe::etcd_options_reference(),
             Topic::Output => messages::reference(),
         };
         terminal.print_result(&text);

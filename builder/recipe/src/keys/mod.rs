@@ -156,7 +156,7 @@ pub(crate) static ACCESS: TableKey = TableKey::new(
 pub(crate) static SNAPSHOTS: TableKey = TableKey::new(
     "snapshots",
     &SingleSection(&snapshots::SNAPSHOTS),
-    Depends("none"),
+    Depends("daily, on each member"),
     "Automatic snapshots on the nodes.",
 )
 .aliases(&["snapshot", "backup", "backups"]);

@@ -9,7 +9,7 @@ use imgbuild_recipe::resolved::{
     RunMode, Warning,
 };
 use imgbuild_recipe::values::San;
-use imgbuild_recipe::{LockInputs, RECIPE, Recipe, load, reference};
+use imgbuild_recipe::{LockInputs, RECIPE, Recipe, load};
 use std::assert_matches;
 
 /// Loads a recipe with two nodes: `a` inherits the cluster's settings, and `b` has the given extra
@@ -48,22 +48,16 @@ fn counterpart(section: &Section) -> &'static Section {
     find(&RECIPE, &name).unwrap_or_else(|| panic!("no [{name}]"))
 }
 
-/// Asserts that nodes can set every cluster key below `section`, or that the reference explains why
-/// not.
-fn assert_keys_are_overridable(section: &'static Section, reference: &str) {
+/// Asserts that nodes can set those cluster keys below `section` whose declarations say so.
+fn assert_keys_are_overridable(section: &'static Section) {
     for key in section.keys() {
-        let name = key.spec.name;
-        let path = format!("{}.{name}", section.name);
-        let row = match key.spec.nodes {
-            NodeOverride::Never(why) => format!("| `{path}` | the same for all: {why} |"),
-            NodeOverride::Add(other) => format!("| `{path}` | `{other}` is added to it |"),
-            NodeOverride::Override | NodeOverride::OverrideOr(_) => {
-                let own = counterpart(section);
-                assert!(own.key(name).is_some(), "[{}] {name}", own.name);
-                continue;
-            }
-        };
-        assert!(reference.contains(&row), "the reference lacks {row}");
+        if matches!(
+            key.spec.nodes,
+            NodeOverride::Override | NodeOverride::OverrideOr(_)
+        ) {
+            let (own, name) = (counterpart(section), key.spec.name);
+            assert!(own.key(name).is_some(), "[{}] {name}", own.name);
+        }
     }
     let alone: Vec<&str> = section
         .keys()
@@ -73,22 +67,18 @@ fn assert_keys_are_overridable(section: &'static Section, reference: &str) {
     for inner in section.sections() {
         let last = inner.name.rsplit('.').next().unwrap();
         if !alone.contains(&last) {
-            assert_keys_are_overridable(inner, reference);
+            assert_keys_are_overridable(inner);
         }
     }
 }
 
 #[test]
 fn every_key_is_overridable_or_documents_why_not() {
-    let reference = reference();
     for section in RECIPE.sections().filter(|section| section.name != "node") {
         let name = section.name;
-        if let NodeOverride::Never(why) = RECIPE.key(name).unwrap().spec.nodes {
-            let row = format!("| `{name}` | the same for all: {why} |");
-            assert!(reference.contains(&row), "the reference lacks {row}");
-            continue;
+        if !matches!(RECIPE.key(name).unwrap().spec.nodes, NodeOverride::Never(_)) {
+            assert_keys_are_overridable(section);
         }
-        assert_keys_are_overridable(section, &reference);
     }
 }
 

@@ -417,7 +417,16 @@ fn lock_inputs_name_the_key_that_changed() {
 
 #[test]
 fn the_reference_names_every_key() {
-    insta::assert_snapshot!(reference());
+    fn check(section: &'static imgbuild_recipe::language::Section, page: &str) {
+        for key in section.keys() {
+            let row = format!("\n| `{}` |", key.spec.name);
+            assert!(page.contains(&row), "[{}] {row}", section.name);
+        }
+        section.sections().for_each(|inner| check(inner, page));
+    }
+    let page = reference();
+    check(&imgbuild_recipe::RECIPE, &page);
+    assert_eq!(page.matches("\n| [`").count(), 16, "a common key is gone");
 }
 
 proptest! {

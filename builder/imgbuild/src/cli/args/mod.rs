@@ -409,6 +409,9 @@ pub(crate) enum CliCommand {
         /// Print the reference for the output of --json.
         #[arg(long)]
         output: bool,
+        /// Print the options of etcd that a recipe can set.
+        #[arg(long, conflicts_with_all = ["output", "schema"])]
+        etcd_options: bool,
         /// Print the JSON Schema instead.
         #[arg(long)]
         schema: bool,
@@ -420,6 +423,7 @@ pub(crate) enum CliCommand {
 pub(crate) enum Topic {
     /// The recipe language.
     Recipe,
+    EtcdOptions,
     /// The output of `--json`.
     Output,
 }
