@@ -247,3 +247,32 @@ fn recording_is_up_to_date_and_has_no_host_details() {
         assert!(!output.contains(private), "{cast} has {private}");
     }
 }
+
+#[test]
+fn source_paths_in_contributors_pages_exist() {
+    let mut files = Command::new("git");
+    let files = must(files.current_dir(repository()).arg("ls-files"));
+    let (mut found, mut missing) = (0, Vec::new());
+    for page in pages()
+        .iter()
+        .filter(|page| page.starts_with("docs/contributing"))
+    {
+        let text = committed(page.to_str().unwrap());
+        let is_source = |span: &&str| {
+            span.ends_with(".rs") && !span.contains(|c: char| c == ' ' || c.is_ascii_uppercase())
+        };
+        for path in text.split('`').filter(is_source) {
+            // Paths may begin with a crate's name, and leave out `src`.
+            let is_meant = |file: &str| {
+                [file.to_owned(), file.replace("/src/", "/")]
+                    .iter()
+                    .any(|file| format!("/{file}").ends_with(&format!("/{path}")))
+            };
+            found += 1;
+            missing.extend(
+                (!files.lines().any(is_meant)).then(|| format!("{}: {path}", page.display())),
+            );
+        }
+    }
+    assert!(found > 50 && missing.is_empty(), "{found}: {missing:#?}");
+}

@@ -39,9 +39,11 @@ fn every_machine_boots_in_a_test() {
 }
 
 #[test]
-fn vendor_commands_only_use_files_built_on_the_same_page() {
-    for path in ["docs/hypervisors.md", "docs/clouds.md"] {
-        let page = committed(path);
+fn vendor_commands_only_use_files_built_in_the_same_section() {
+    let page = committed(PAGE);
+    let (_, platforms) = page.split_once("\n## Hypervisors\n").unwrap();
+    let (hypervisors, clouds) = platforms.split_once("\n## Clouds\n").unwrap();
+    for (path, page) in [("Hypervisors", hypervisors), ("Clouds", clouds)] {
         let built: Vec<&str> = page
             .split("imgbuild build vm-3node --format ")
             .skip(1)

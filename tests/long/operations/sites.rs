@@ -93,10 +93,11 @@ fn three_sites_update_from_one_release_and_one_rolls_back() {
     must(&mut bern.nodes.shell("bern-1", "etcdctl put kept yes"));
     // A failed trial would take a quarter of an hour.
     let script = r#"touch /var/old-hardware; cd /usr/local/lib/imgbuild; text=$(cat update)
-        printf '%s\n' "${text%%TRIAL=900*}TRIAL=60${text#*TRIAL=900}" >update"#;
+        printf '%s\n' "${text%%TRIAL=900*}TRIAL=60${text#*TRIAL=900}" >/run/update
+        chmod +x /run/update; mount --bind /run/update update"#;
     must(&mut chur.nodes.shell("chur-1", script));
 
-    replace_in(&product, "version 1", "version 2");
+    replace_in(&product, "'version 1'", "'version 2'");
     appliance.publish("v2");
     let waiting = format!(
         "waits for the signature of {}",

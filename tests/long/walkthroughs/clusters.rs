@@ -1,4 +1,4 @@
-//! Boots the clusters of docs/walkthroughs.md with all of their nodes.
+//! Boots the clusters of docs/recipes.md with all of their nodes.
 
 use crate::support::fixtures::inputs::reference;
 use crate::support::scratch;

@@ -1,4 +1,5 @@
-//! Tests for the recipes in docs/walkthroughs.md.
+//! Tests for the recipes in docs/recipes.md.
 
 mod clusters;
+mod front_page;
 mod static_pod;

@@ -26,7 +26,7 @@ fn kubeadm_accepts_the_configuration() {
     assert_eq!(must(&mut validate(&config)), "ok\n");
     // Append the documented settings for multiple control planes.
     let text = fs_err::read_to_string(&config).unwrap();
-    let page = fs_err::read_to_string(repository().join("docs/walkthroughs.md")).unwrap();
+    let page = fs_err::read_to_string(repository().join("docs/recipes.md")).unwrap();
     let (_, further) = page.split_once("```yaml\n").unwrap();
     let (further, _) = further.split_once("```").unwrap();
     assert!(further.starts_with("controlPlaneEndpoint: "));

@@ -3,7 +3,7 @@
 use crate::support::fixtures::apt_sources::AptSources;
 use crate::support::fixtures::inputs::{
     assert_says, cloned_store, isolate, mirror, packages, reference, scratch_beside_store,
-    small_copy, sums,
+    small_copy, store_with_etcd, sums,
 };
 use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::servers::http::Server;
@@ -257,4 +257,23 @@ fn network_error_mentions_the_snapshot_archive() {
         ],
     );
     assert!(!case.path("own.lock").exists());
+}
+
+#[test]
+fn error_names_the_security_archive_that_a_mirror_lacks() {
+    reference();
+    let dir = scratch_beside_store();
+    let recipe = small_copy(dir.path(), "vm-1node");
+    let main_archive = mirror(&dir.path().join("site"), &recipe.with_extension("lock"));
+    fs_err::remove_dir_all(main_archive.with_file_name("debian-security")).unwrap();
+    let mut build = imgbuild();
+    build.arg("build").arg(&recipe).current_dir(&dir);
+    let store = dir.path().join("store");
+    store_with_etcd(&store);
+    isolate(&mut build, &store, main_archive.to_str());
+    let mut build = AptSources::none(&dir.path().join("apt")).wrap(&mut build);
+    assert_says(
+        &must_fail(&mut build, 5),
+        &["Debian's security archive, debian-security"],
+    );
 }

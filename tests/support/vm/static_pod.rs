@@ -1,4 +1,4 @@
-//! The single-node walkthrough in docs/walkthroughs.md that runs etcd as a static pod.
+//! The single-node walkthrough in docs/recipes.md that runs etcd as a static pod.
 
 use crate::support::vm::console::Console;
 use crate::support::vm::walkthrough::Walkthrough;

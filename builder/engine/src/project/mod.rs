@@ -108,7 +108,7 @@ impl Classified for ProjectError {
             )),
             Self::FirstEdition(_) => Failure::Recipe.hint(
                 "compare them with the nodes' files, using `imgbuild show NAME --node NODE --file PATH`: \
-                 CHANGELOG.md lists the differences. Then set `edition = 2` in [cluster]",
+                 docs/upgrading.md lists the differences. Then set `edition = 2` in [cluster]",
             ),
             Self::Unpack(_) => Failure::Storage.hint("set TMPDIR to a writable directory"),
             Self::ReadLock(_) => Failure::Lock.into(),

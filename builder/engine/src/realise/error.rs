@@ -44,6 +44,9 @@ pub enum StepError {
     /// The mirrors have replaced a locked package, and the snapshot archive is of no help.
     #[error(transparent)]
     Gone(FetchError),
+    /// The mirrors lack many packages, and all of them are security updates.
+    #[error(transparent)]
+    NoSecurityArchive(FetchError),
     /// The mirrors have replaced these locked packages, and the snapshot archive is failing for now.
     #[error("{error}")]
     Unavailable {
@@ -191,6 +194,7 @@ impl StepError {
             Self::FetchDownload { source, .. } => !source.is_offline(),
             Self::Deleted { .. }
             | Self::Gone(_)
+            | Self::NoSecurityArchive(_)
             | Self::Unavailable { .. }
             | Self::Unpinned(_)
             | Self::Host => true,
@@ -251,6 +255,11 @@ impl Classified for StepError {
                 "if Debian has replaced the locked version, run `imgbuild lock NAME`, which pins the \
                  current one and keeps the other pins. To keep it, build with a store, cache or \
                  --mirror that has it",
+            ),
+            Self::NoSecurityArchive(_) => Failure::Fetch.hint(
+                "all of these are in Debian's security archive, debian-security, which many mirrors lack: add one \
+                 that has it with --mirror URL. If yours does, Debian has replaced these versions: run `imgbuild \
+                 lock NAME`",
             ),
             Self::Unavailable { packages, .. } => Failure::Fetch.hint(format!(
                 "run the command again later (finished downloads are kept), or pin the current version \

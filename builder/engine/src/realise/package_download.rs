@@ -41,12 +41,28 @@ pub(crate) fn explain_fetch_error<'p>(
             package: package.name.to_string(),
             source: error,
         },
+        None if is_whole_security_archive(&missing) => StepError::NoSecurityArchive(error),
         None if errors.iter().any(ItemError::is_gone) => StepError::Gone(error),
         None => StepError::Unavailable {
             packages: missing.iter().map(|it| it.name.to_string()).collect(),
             error,
         },
     }
+}
+
+/// Debian replaces packages in both archives, so a long list from only that one points to the mirror.
+fn is_whole_security_archive(missing: &[&LockedPackage]) -> bool {
+    const LONG_LIST: usize = 5;
+    let is_security = |package: &&LockedPackage| {
+        matches!(
+            package.origin(),
+            PackageOrigin::Debian {
+                pocket: Pocket::Security,
+                ..
+            }
+        )
+    };
+    missing.len() >= LONG_LIST && missing.iter().all(is_security)
 }
 
 /// Returns the download request for a package.

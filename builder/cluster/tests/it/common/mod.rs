@@ -126,7 +126,7 @@ name = "controller-1"
 address = "192.168.1.40"
 "#;
 
-/// The recipes from docs/walkthroughs.md that run etcd under systemd.
+/// The recipes from docs/recipes.md that run etcd under systemd.
 pub const WALKTHROUGHS: [&str; 4] = ["pi-2node", "kubeadm-3node", "envfile-3node", "debian-3node"];
 
 /// Loads a built-in recipe.
