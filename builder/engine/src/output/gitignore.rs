@@ -52,6 +52,20 @@ pub(crate) fn is_ignored_by_git(file: PrivateFile<'_>) -> bool {
     CheckoutPath::find(file).is_some_and(|place| place.git.is_some() && place.is_ignored())
 }
 
+/// Whether git ignores the file, or a link or a repository on the way to it from the checkout `top`.
+pub(crate) fn is_ignored_in(top: &Path, file: PrivateFile<'_>) -> bool {
+    let dirs = file.path().ancestors().skip(1);
+    let mut dirs = dirs.take_while(|dir| *dir != top && dir.starts_with(top));
+    is_ignored_by_git(file)
+        || dirs.any(|dir| {
+            if dir.is_symlink() {
+                is_ignored_by_git(PrivateFile::File(dir))
+            } else {
+                dir.join(".git").exists() && is_ignored_by_git(PrivateFile::Directory(dir))
+            }
+        })
+}
+
 /// Returns the root of the checkout or submodule that contains a file.
 pub(crate) fn find_checkout(file: &Path) -> Option<PathBuf> {
     let place = CheckoutPath::find(PrivateFile::File(file))?;

@@ -4,7 +4,7 @@
 //! secrets in templates. That is done twice, with different stand-ins for all other secrets: a line that differs
 //! depends on one, and is hidden. The owner's private files do not mark their secrets, so they are hidden entirely.
 
-use super::private::PrivateSources;
+use super::private::{HIDDEN, PrivateSources};
 use super::request::PreviewRequest;
 use super::stand_ins;
 use crate::images::stack::LayerStack;
@@ -17,8 +17,6 @@ use imgbuild_recipe::resolved::{ContentSource, FileContent, Node};
 use imgbuild_recipe::values::SourcePath;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-
-pub const HIDDEN: &str = "<hidden>";
 
 /// The permission that lets everyone read a file.
 const WORLD_READABLE: u16 = 0o004;

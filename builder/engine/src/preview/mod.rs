@@ -15,7 +15,8 @@ pub mod revision;
 mod stand_ins;
 
 pub use keys::RecipeKeys;
-pub use masking::{HIDDEN, MaskedLayer};
+pub use masking::MaskedLayer;
+pub use private::HIDDEN;
 pub use private::find_quoted_file;
 pub use request::{PreviewOptions, PreviewRequest, stand_in_secret};
 pub use stand_ins::list_unreadable;

@@ -1,9 +1,8 @@
 //! The inputs that git does not show to a reviewer, because it ignores them or filters them.
 
-use super::HIDDEN;
 use super::git::find_filtered;
 use super::revision::{Locator, RecipeState};
-use crate::output::gitignore::{PrivateFile, find_checkout, is_ignored_by_git};
+use crate::output::gitignore::{PrivateFile, find_checkout, is_ignored_by_git, is_ignored_in};
 use crate::project::Project;
 use crate::project::inputs::InputKind;
 use imgbuild_base::{Failure, input, normalize_path};
@@ -14,6 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use toml::Value;
+
+pub const HIDDEN: &str = "<hidden>";
 
 /// A shorter text may be part of any line.
 const MIN_PART_LENGTH: usize = 4;
@@ -192,20 +193,6 @@ pub(super) fn is_ignored(locator: Locator<'_>, file: PrivateFile<'_>) -> bool {
     let mut located = locator.locate(file.path());
     is_ignored(&written)
         || located.any(|path| path != written && is_ignored(&path) || is_loose(&path))
-}
-
-/// Whether git ignores the file, or a link or a repository on the way to it from the checkout `top`.
-pub(super) fn is_ignored_in(top: &Path, file: PrivateFile<'_>) -> bool {
-    let dirs = file.path().ancestors().skip(1);
-    let mut dirs = dirs.take_while(|dir| *dir != top && dir.starts_with(top));
-    is_ignored_by_git(file)
-        || dirs.any(|dir| {
-            if dir.is_symlink() {
-                is_ignored_by_git(PrivateFile::File(dir))
-            } else {
-                dir.join(".git").exists() && is_ignored_by_git(PrivateFile::Directory(dir))
-            }
-        })
 }
 
 fn list_filtered(files: impl Iterator<Item = PathBuf>) -> BTreeSet<PathBuf> {

@@ -4,8 +4,7 @@
 
 use super::export::{Export, GitTree};
 use super::git::{Git, OTHER_WAY, split_records};
-use super::private::is_ignored_in;
-use crate::output::gitignore::PrivateFile;
+use crate::output::gitignore::{PrivateFile, is_ignored_in};
 use crate::output::{TemporaryDir, private_temp_dir};
 use crate::project::inputs::InputKind;
 use crate::project::{Project, source_tree};

@@ -1,9 +1,9 @@
 //! The reasons why a deploy refuses a node, and the flags that overcome them.
 
+use super::NodeChanges;
 use super::facts::NodeFacts;
-use super::{DeployOptions, NodeChanges, NodePlan};
 use crate::node::BootSelector;
-use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::node_history::MOVING_PAGE;
 use imgbuild_recipe::resolved::Node;
 
@@ -27,15 +27,6 @@ impl ObstacleKind {
             Self::RevokedAccess => Some("--allow-revoked"),
             Self::OlderLock => Some("--allow-older-lock"),
             Self::NewPiKernel => Some("--allow-kernel-change"),
-        }
-    }
-
-    const fn is_allowed_by(self, options: &DeployOptions) -> bool {
-        match self {
-            Self::Impossible | Self::NewAddress | Self::NewSecretValue => false,
-            Self::RevokedAccess => options.may_restore_revoked,
-            Self::OlderLock => options.may_use_older_lock,
-            Self::NewPiKernel => options.may_change_kernel,
         }
     }
 }
@@ -95,23 +86,4 @@ impl Obstacle {
             failure: Failure::Cluster,
         })
     }
-}
-
-/// Fails for the first obstacle that the options do not allow. A dry run warns of one of each kind.
-pub(super) fn check(
-    plans: &[NodePlan<'_>],
-    options: &DeployOptions,
-    events: &Events,
-) -> Result<(), AnyError> {
-    let all = plans.iter().flat_map(|plan| &plan.obstacles);
-    let mut left = Vec::from_iter(all.filter(|it| !it.kind.is_allowed_by(options)));
-    left.sort_by_key(|obstacle| obstacle.kind);
-    left.dedup_by_key(|obstacle| obstacle.kind);
-    for obstacle in left {
-        if !options.dry_run {
-            return Err(obstacle.to_error());
-        }
-        events.warn(format!("{}: {}", obstacle.finding, obstacle.remedy));
-    }
-    Ok(())
 }

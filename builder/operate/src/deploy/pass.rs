@@ -5,14 +5,14 @@ use super::callbacks::{DeployCallbacks, Question};
 use super::outcome::DeployOutcome;
 use super::plan::DeployPlanner;
 use super::rollout::DeployRollout;
-use super::{DeployOptions, NodePlan, etcd_location, first_users, obstacle, space};
+use super::{DeployOptions, NodePlan, ObstacleKind, etcd_location, first_users, space};
 use crate::cluster_access::{ClusterAccess, KeySurvey};
 use crate::defrag;
 use crate::node::FIRST_BOOT_TIMEOUT;
 use crate::rollout::{RolloutContext, RolloutOutcome, RolloutProgress};
 use crate::stage::{DeployReport, NodeReport, OperationStage};
 use crate::survey::Survey;
-use imgbuild_base::{AnyError, Digest};
+use imgbuild_base::{AnyError, Digest, Events};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::Node;
@@ -100,7 +100,7 @@ impl<'a> Pass<'a> {
         let nodes = Vec::from_iter(plans.iter().map(NodePlan::report));
         (self.callbacks.report)(OperationStage::Planned(&nodes));
         doubts.iter().for_each(|doubt| events.warn(doubt));
-        obstacle::check(plans, options, events)?;
+        check_obstacles(plans, options, events)?;
         let reboots = Vec::from_iter(plans.iter().filter_map(NodePlan::reboot));
         if options.dry_run {
             self.context().data_guard().warn_about_all(&reboots);
@@ -218,5 +218,33 @@ pub(super) fn create_planner<'a>(
         always_reboots: options.always_reboot,
         patience: FIRST_BOOT_TIMEOUT,
         events: &request.events,
+    }
+}
+
+/// Fails for the first obstacle that the options do not allow. A dry run warns of one of each kind.
+fn check_obstacles(
+    plans: &[NodePlan<'_>],
+    options: &DeployOptions,
+    events: &Events,
+) -> Result<(), AnyError> {
+    let all = plans.iter().flat_map(|plan| &plan.obstacles);
+    let mut left = Vec::from_iter(all.filter(|it| !is_allowed(it.kind, options)));
+    left.sort_by_key(|obstacle| obstacle.kind);
+    left.dedup_by_key(|obstacle| obstacle.kind);
+    for obstacle in left {
+        if !options.dry_run {
+            return Err(obstacle.to_error());
+        }
+        events.warn(format!("{}: {}", obstacle.finding, obstacle.remedy));
+    }
+    Ok(())
+}
+
+const fn is_allowed(kind: ObstacleKind, options: &DeployOptions) -> bool {
+    match kind {
+        ObstacleKind::Impossible | ObstacleKind::NewAddress | ObstacleKind::NewSecretValue => false,
+        ObstacleKind::RevokedAccess => options.may_restore_revoked,
+        ObstacleKind::OlderLock => options.may_use_older_lock,
+        ObstacleKind::NewPiKernel => options.may_change_kernel,
     }
 }
