@@ -178,7 +178,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::parse)]
     pub(crate) gateway: Option<AddressOrNone>,
 
-    /// A name server, or `none`; can be repeated [default: the gateway].
+    /// A name server, or `none`; repeatable [default: the gateway].
     #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::parse)]
     pub(crate) dns: Vec<AddressOrNone>,
 

@@ -182,7 +182,7 @@ impl UnhealthyArgs {
 /// Options of the commands that reboot nodes.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct DiscardArgs {
-    /// Reboot nodes even if that loses files that neither persist nor are disposable.
+    /// Reboot nodes even if that loses files that are not disposable.
     #[arg(long)]
     discard_data_in_ram: bool,
 }

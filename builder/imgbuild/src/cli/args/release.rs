@@ -148,7 +148,7 @@ pub(crate) struct FromReleaseArgs {
     #[arg(long, value_name = "DIR|URL")]
     pub(crate) from: Option<String>,
 
-    /// The minisign public key that must have signed it, or its file; can be repeated [default: the recipe's].
+    /// Its signer's public key; repeatable [default: the recipe's].
     #[arg(long, value_name = "KEY", requires = "from")]
     pub(crate) key: Vec<String>,
 }
