@@ -153,6 +153,8 @@ fn refuses_the_keys_of(appliance: &Appliance, other: &Site, site: &Site) {
 fn replaces_a_card(appliance: &Appliance, site: &Site) {
     lock_and_build(appliance, site.name, "v2");
     site.nodes.replace_disk("bern-2");
+    let image = appliance.path("images/bern/bern-2.img");
+    site.nodes.replace_system("bern-2", &image);
     site.nodes.power_on("bern-2");
     let mut replace = site.nodes.imgbuild("member replace bern-2 --offline");
     must(replace.env("IMGBUILD_STORE", appliance.path("store")));
