@@ -62,7 +62,7 @@ fn types() -> BTreeSet<String> {
 /// Some message types are covered elsewhere. Commands for running clusters are tested in `operate`
 /// and the boot tests. `node`, `answer` and `healthy` are checked by `support::cluster`, which
 /// validates every line of `imgbuild run`. `reproduce` is checked by the tests that reproduce a
-/// release.
+/// release, and `cosignature` in `sites`.
 #[test]
 fn json_output_of_every_command_matches_the_schema() {
     crate::support::fixtures::inputs::reference();
@@ -223,6 +223,7 @@ fn json_output_of_every_command_matches_the_schema() {
     assert_eq!(kinds(&output), ["devices", "error"]);
     let elsewhere = [
         "answer",
+        "cosignature",
         "devices",
         "diff",
         "why-package",

@@ -4,6 +4,7 @@
 use crate::support::fixtures::appliance::{Appliance, GUIDE};
 use crate::support::fixtures::inputs::{assert_says, replace_in};
 use crate::support::fixtures::manual::find_block;
+use crate::support::program::json_output::message;
 use crate::support::servers::github::{GitHub, RELEASES};
 use crate::support::{must, must_fail, scratch};
 use std::path::Path;
@@ -57,7 +58,9 @@ fn countersigns(appliance: &Appliance, latest: &str) {
         &must_fail(&mut appliance.shell(&with_first_key), 2),
         &["is the first signer's"],
     );
-    must(&mut appliance.shell(&commands));
+    let with_json = commands.replace("--flat", "--flat --json");
+    let printed = must(&mut appliance.shell(&with_json));
+    assert_eq!(message(printed.trim())["type"], "cosignature");
     let judge =
         "cd github/2027-01; minisign -V -p ../../second.pub -m SHA256SUMS -x SHA256SUMS.*.minisig";
     must(&mut appliance.shell(judge));

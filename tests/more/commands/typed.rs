@@ -125,7 +125,10 @@ fn skipped_blocks_have_a_valid_reason() {
             .map(|file| fs_err::read_to_string(file).unwrap())
             .collect();
         // Such a test takes the block itself.
-        if place.starts_with("README.md") && tests.contains("find_block(README") {
+        let mut phrases =
+            (tests.split("find_block(").skip(1)).filter_map(|call| call.split('"').nth(1));
+        let is_quoted = phrases.any(|phrase| block.script.contains(phrase));
+        if is_quoted || place.starts_with("README.md") && tests.contains("find_block(README") {
             continue;
         }
         let words: BTreeSet<&str> = tests
