@@ -1,5 +1,5 @@
-//! Tests for the recipes in docs/recipes.md.
+//! Tests for the recipes in docs/recipes.md, and for the samples of output in the manual.
 
 mod clusters;
-mod front_page;
+mod samples;
 mod static_pod;

@@ -306,7 +306,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     (
         "upgrade",
         "Upgrade etcd on a running cluster",
-        "imgbuild upgrade home 3.6.17",
+        "imgbuild upgrade home 3.7",
     ),
     (
         "renew",
