@@ -271,7 +271,7 @@ fn error_names_the_security_archive_that_a_mirror_lacks() {
     let store = dir.path().join("store");
     store_with_etcd(&store);
     isolate(&mut build, &store, main_archive.to_str());
-    let mut build = AptSources::none(&dir.path().join("apt")).wrap(&mut build);
+    let mut build = AptSources::none(&dir.path().join("apt")).wrap(&build);
     assert_says(
         &must_fail(&mut build, 5),
         &["Debian's security archive, debian-security"],
