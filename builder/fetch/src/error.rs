@@ -7,7 +7,7 @@ use std::time::Duration;
 /// A failure at one location.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum MirrorFault {
-    #[error("the server returned {code}{}", reason.as_deref().map_or_default(|it| format!(" {it}")))]
+    #[error("the server returned {code}{}", reason.as_deref().map_or_default(|reason| format!(" {reason}")))]
     Status {
         /// The status code (RFC 9110, section 15).
         code: u16,

@@ -51,7 +51,7 @@ pub fn countersign(
 
     let text = imgbuild_base::input::read_to_string(built.path.join(SUMS))?;
     let sums = text.parse().map_err(|error| Failure::Other.error(error))?;
-    compare(&released, &sums)?;
+    check_same_files(&released, &sums)?;
     let dir = signing.out.or(released.location.directory());
     let dir = dir.unwrap_or(Path::new(""));
     fs_err::create_dir_all(dir)?;
@@ -64,7 +64,7 @@ pub fn countersign(
 
 fn check_key(recipe: &Recipe, signing: &Countersigning<'_>) -> Result<(), AnyError> {
     let (key, id) = (signing.key.public(), signing.key.id());
-    let cosigners = recipe.updates.iter().flat_map(|it| &it.cosigners);
+    let cosigners = recipe.updates.iter().flat_map(|updates| &updates.cosigners);
     let cosigners = Vec::from_iter(cosigners.map(ToString::to_string));
     let problem = if signing.first_signer.as_ref() == Some(&key) {
         "is the first signer's"
@@ -87,7 +87,7 @@ fn read_first_signer(released: &SignedRelease<'_>) -> Result<Signer, AnyError> {
     Ok(Signer::Other { key, provenance })
 }
 
-fn compare(released: &SignedRelease<'_>, built: &Sums) -> Result<(), AnyError> {
+fn check_same_files(released: &SignedRelease<'_>, built: &Sums) -> Result<(), AnyError> {
     let all = released.sums.iter().chain(built.iter());
     let paths = BTreeSet::from_iter(all.map(|(path, _)| path));
     let describe = |path| match (released.sums.get(path), built.get(path)) {

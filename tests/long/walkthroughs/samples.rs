@@ -55,7 +55,8 @@ fn samples_in_the_guides_are_real() {
 fn session_in_the_readme_is_real() {
     let _slot = boot_slots::cluster(3);
     let (dir, block) = (scratch(), find_block("../README.md", "$ imgbuild status"));
-    let (commands, shown): (Vec<_>, Vec<_>) = block.lines().partition(|it| it.starts_with("$ "));
+    let (commands, shown): (Vec<_>, Vec<_>) =
+        block.lines().partition(|line| line.starts_with("$ "));
     let commands = Vec::from_iter(commands.iter().map(|line| line.trim_prefix("$ ")));
     let [build, run, status, power_off, put] = commands[..] else {
         panic!("{commands:?}");

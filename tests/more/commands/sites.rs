@@ -72,7 +72,7 @@ fn countersigns(appliance: &Appliance, latest: &str) {
         );
     }
     must(&mut appliance.shell("imgbuild verify github/2027-01 --rebuild"));
-    // The same release keeps its other signatures.
+    // Writing an unchanged release again must not delete the second builder's signature.
     must(&mut appliance.shell(
         "mv SHA256SUMS.*.minisig releases/appliance
          imgbuild release appliance --flat --sign-key minisign.key

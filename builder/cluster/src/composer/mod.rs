@@ -136,7 +136,10 @@ impl<'a> Composer<'a> {
         let derive =
             |generation| layout::derive_authority(recipe, secret, issuance.from, generation);
         let mut authorities = BTreeMap::from_iter(own);
-        for generation in keys.trusted().filter(|it| Some(*it) != own_generation) {
+        for generation in keys
+            .trusted()
+            .filter(|trusted| Some(*trusted) != own_generation)
+        {
             authorities.insert(generation, derive(generation)?);
         }
         let trusted = Vec::from_iter(authorities.values().map(Authority::certificate).cloned());

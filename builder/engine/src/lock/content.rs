@@ -133,7 +133,12 @@ impl ContentLock {
             ));
         }
         for one in &self.programs {
-            let local = || format!("local {}", one.requirements.map_or_default(|it| it.short()));
+            let local = || {
+                format!(
+                    "local {}",
+                    one.requirements.map_or_default(|digest| digest.short())
+                )
+            };
             let version = one.version.clone().unwrap_or_else(local);
             let (go, modules) = (one.go.toolchain.version, one.go.modules.short());
             let version = format!("{version} (Go {go}, modules {modules})");

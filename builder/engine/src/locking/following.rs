@@ -44,7 +44,10 @@ pub fn take_pins(
 
 fn copy_pins(recipe: &Recipe, released: &Lock) -> Result<Lock, AnyError> {
     let machines = recipe.machines();
-    if let Some(machine) = machines.iter().find(|it| !released.has_machine(**it)) {
+    if let Some(machine) = machines
+        .iter()
+        .find(|machine| !released.has_machine(**machine))
+    {
         let error = Failure::Lock.error(format!("the release has no node for {machine}"));
         return Err(error.hint("add one to the release's recipe, and release it again"));
     }
@@ -131,7 +134,10 @@ pub(super) fn refuse_own_pins(recipe: &Recipe) -> Result<(), AnyError> {
 /// Fails if an edit since the lock has given a node different shared layers than the release has.
 pub(crate) fn check_same_layers(plan: &BuildPlan, lock: &Lock) -> Result<(), AnyError> {
     let is_comparable = |imgbuild: &str| imgbuild == env!("CARGO_PKG_VERSION");
-    let release = lock.release.iter().filter(|it| is_comparable(&it.imgbuild));
+    let release = lock
+        .release
+        .iter()
+        .filter(|release| is_comparable(&release.imgbuild));
     let differing = release
         .flat_map(|release| &release.nodes)
         .filter(|(name, node)| {

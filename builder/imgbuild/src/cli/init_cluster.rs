@@ -81,7 +81,10 @@ pub(super) fn describe(
 /// Returns the path of `file`, relative to the directory of `recipe`, which need not exist yet.
 fn locate_from(recipe: &Path, file: &Path) -> Result<UserFilePath> {
     let dir = std::path::absolute(recipe)?.with_file_name("");
-    let existing = dir.ancestors().find(|it| it.exists()).unwrap_or(&dir);
+    let existing = dir
+        .ancestors()
+        .find(|parent| parent.exists())
+        .unwrap_or(&dir);
     let dir = fs_err::canonicalize(existing)?.join(dir.trim_prefix(existing));
     let file = fs_err::canonicalize(file)?;
     let common = dir
@@ -105,7 +108,7 @@ fn list_gaps(
     if draft
         .takeover
         .as_ref()
-        .is_some_and(|it| it.ca_key.is_none())
+        .is_some_and(|ca| ca.ca_key.is_none())
     {
         gaps.push(
             "set `ca_key` in [pki]: builds sign the nodes' certificates with the CA's key"

@@ -66,27 +66,28 @@ pub(super) fn lock(
     };
     let resources = &global.resource_options()?;
     let followed = project.recipe.updates.as_ref();
-    let lock =
-        match followed.filter(|it| it.release.is_some() && options.update == UpdatePolicy::Keep) {
-            Some(updates) => follow::lock(&FollowRequest {
-                project: &project,
-                place: source.from.as_deref().unwrap_or(updates.url.as_str()),
-                keys: &list_required_keys(&project.recipe, &[])?,
-                may_downgrade: source.may_downgrade,
-                renew: options.renew,
-                diff_only: options.diff_only,
-                resources,
-                events: &events,
-            })?,
-            None => {
-                let promotion = source
-                    .from
-                    .map(|name| read_promotion(name, source.may_downgrade));
-                options.promotion = promotion.transpose()?;
-                note_defaults(&project, &new, &events);
-                NewLock::create(&new, resources, &options, &events)?
-            }
-        };
+    let lock = match followed
+        .filter(|updates| updates.release.is_some() && options.update == UpdatePolicy::Keep)
+    {
+        Some(updates) => follow::lock(&FollowRequest {
+            project: &project,
+            place: source.from.as_deref().unwrap_or(updates.url.as_str()),
+            keys: &list_required_keys(&project.recipe, &[])?,
+            may_downgrade: source.may_downgrade,
+            renew: options.renew,
+            diff_only: options.diff_only,
+            resources,
+            events: &events,
+        })?,
+        None => {
+            let promotion = source
+                .from
+                .map(|name| read_promotion(name, source.may_downgrade));
+            options.promotion = promotion.transpose()?;
+            note_defaults(&project, &new, &events);
+            NewLock::create(&new, resources, &options, &events)?
+        }
+    };
     if options.diff_only {
         warn_about_role_bypasses(&new.recipe, &lock.lock, &events);
         stage::print(terminal, OperationStage::Locked(&lock.report));

@@ -82,7 +82,7 @@ impl<'a> Interview<'a> {
             interview.draft.subnet = interview
                 .draft
                 .subnet
-                .map(|it| widen_subnet(it, &args.node));
+                .map(|subnet| widen_subnet(subnet, &args.node));
         }
         Ok(interview)
     }
@@ -215,7 +215,7 @@ impl<'a> Interview<'a> {
         if args.subnet.is_none() && self.draft.subnet.is_some() {
             let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
             let guess = (args.cluster.from_cluster.as_ref())
-                .and(self.draft.subnet.map(|it| it.to_string()));
+                .and(self.draft.subnet.map(|subnet| subnet.to_string()));
             self.resolve_required("--subnet", question, guess, &|draft, answer| {
                 draft.subnet = (answer != NONE)
                     .then(|| parse_subnet(answer))

@@ -80,7 +80,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         signer: signer.clone(),
     };
     if let (Some(place), Some(Signer::Own(key))) = (&args.countersign, &signer) {
-        return countersign(terminal, args, request, place, key);
+        return countersign_release(terminal, args, request, place, key);
     }
     let released = release::release(&request)?;
     terminal.print_json(&Message::Release(release_message(&released)));
@@ -88,7 +88,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     Ok(())
 }
 
-fn countersign(
+fn countersign_release(
     terminal: &Terminal,
     args: &ReleaseArgs,
     request: ReleaseRequest,

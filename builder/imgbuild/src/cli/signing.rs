@@ -32,7 +32,8 @@ pub(super) fn read_signer(args: &SigningArgs, terminal: &Terminal) -> Result<Opt
 /// Returns the keys that must have signed a release for `recipe`. The `given` ones replace a single key of the
 /// recipe, but not a rule that several builders must agree.
 pub(super) fn list_required_keys(recipe: &Recipe, given: &[String]) -> Result<Vec<PublicKey>> {
-    let updates = (recipe.updates.iter()).filter(|it| given.is_empty() || !it.cosigners.is_empty());
+    let updates =
+        (recipe.updates.iter()).filter(|updates| given.is_empty() || !updates.cosigners.is_empty());
     let own = updates.flat_map(|updates| updates.keys().map(ToString::to_string));
     let keys = own.chain(given.iter().cloned());
     keys.map(|key| public_key(&key)).collect()

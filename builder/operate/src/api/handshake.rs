@@ -45,7 +45,7 @@ impl ResolvesClientCert for NoCertificate {
 pub(super) fn shake_hands(mut tls: ClientConfig, at: &Endpoint) -> Handshake {
     // A resumed session has no certificates.
     tls.resumption = Resumption::disabled();
-    let mut stream = match connect(tls, at) {
+    let mut stream = match open_stream(tls, at) {
         Ok(stream) => stream,
         Err(error) => return Handshake::Failed(error.to_string()),
     };
@@ -76,7 +76,7 @@ fn is_untrusted(error: &io::Error) -> bool {
     )
 }
 
-fn connect(
+fn open_stream(
     tls: ClientConfig,
     at: &Endpoint,
 ) -> io::Result<StreamOwned<ClientConnection, TcpStream>> {

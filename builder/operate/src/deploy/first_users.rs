@@ -47,7 +47,7 @@ pub(super) fn warn(
     if !losses.is_empty() {
         let lines: String = losses
             .iter()
-            .map(|it| format!("\n  {}", Untrusted(it)))
+            .map(|name| format!("\n  {}", Untrusted(name)))
             .collect();
         events.warn(format!(
             "this deploy removes from etcd what the recipe does not list:{lines}"

@@ -41,7 +41,9 @@ impl<'a> Pass<'a> {
     /// Returns an ID that a resumed run has too.
     pub(super) fn identify(systems: &[NodeSystem]) -> String {
         let layers = systems.iter().flat_map(|system| &system.layers);
-        let digests: String = layers.map(|it| it.body.digest().to_string()).collect();
+        let digests: String = layers
+            .map(|layer| layer.body.digest().to_string())
+            .collect();
         format!("{:.12}", Digest::of(digests.as_bytes()).to_string())
     }
 
@@ -228,7 +230,7 @@ fn check_obstacles(
     events: &Events,
 ) -> Result<(), AnyError> {
     let all = plans.iter().flat_map(|plan| &plan.obstacles);
-    let mut left = Vec::from_iter(all.filter(|it| !is_allowed(it.kind, options)));
+    let mut left = Vec::from_iter(all.filter(|obstacle| !is_allowed(obstacle.kind, options)));
     left.sort_by_key(|obstacle| obstacle.kind);
     left.dedup_by_key(|obstacle| obstacle.kind);
     for obstacle in left {

@@ -79,7 +79,9 @@ impl Relocation<'_> {
         // Most passes of a resumed move have nothing to do.
         let report = |stage: OperationStage<'_>| match stage {
             OperationStage::Planned(nodes)
-                if nodes.iter().all(|it| it.effect == DeployEffect::Nothing) => {}
+                if nodes
+                    .iter()
+                    .all(|node| node.effect == DeployEffect::Nothing) => {}
             stage => (self.callbacks.report)(stage),
         };
         let pass = Pass {

@@ -33,7 +33,9 @@ impl<'a> MemberLookup<'a> {
     /// Describes how etcd's list of members differs from the recipe.
     fn describe_listing(self, node: &Node) -> Option<String> {
         // A takeover has its own findings.
-        let surveyed = self.find_member(node).filter(|it| !it.is_foreign())?;
+        let surveyed = self
+            .find_member(node)
+            .filter(|member| !member.is_foreign())?;
         let (member, listed) = (node.member()?, surveyed.listed.as_ref()?);
         if listed.name.parse::<NodeName>().is_ok() && listed.name != node.name.as_str() {
             let name = Untrusted(&listed.name);

@@ -8,7 +8,7 @@ pub(crate) fn convert(state: &AuthState) -> EtcdAccess {
     let convert_role = |(name, grants): (&String, &Vec<Grant>)| {
         let keys = grants
             .iter()
-            .filter_map(|it| Some((it.to_pattern()?, it.permission)));
+            .filter_map(|grant| Some((grant.to_pattern()?, grant.permission)));
         let role = Role {
             name: name.parse().ok().filter(|_| name != ROOT)?,
             keys: keys.collect(),
@@ -16,7 +16,8 @@ pub(crate) fn convert(state: &AuthState) -> EtcdAccess {
         (!role.keys.is_empty()).then_some(role)
     };
     let roles = Vec::from_iter(state.roles.iter().filter_map(convert_role));
-    let exists = |name: &&String| *name == ROOT || roles.iter().any(|it| it.name.as_str() == *name);
+    let exists =
+        |name: &&String| *name == ROOT || roles.iter().any(|role| role.name.as_str() == *name);
     let mut users = state.users.clone();
     users.remove(ROOT);
     // Unless a recipe lists this user, it has full access.

@@ -1,5 +1,5 @@
-//! What older agents can do, by their protocol version. Other modules ask here, and compare no versions. A fact
-//! that an agent does not report is `None` or empty in its [`NodeState`].
+//! Maps an agent's protocol version to the actions that it supports. A fact that an agent does not report is `None`
+//! or empty in its [`NodeState`].
 //!
 //! A node from before [`OLDEST_SERVED`] answers `status`, and accepts one change: a whole deploy with a reboot. Every agent has
 //! the actions that this needs. For the other requests on the way, this module stands in.

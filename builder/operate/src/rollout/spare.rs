@@ -164,7 +164,7 @@ fn is_exempt(cx: RolloutContext<'_>, name: &str) -> bool {
     let is_foreign = || {
         let answer = cx
             .member_address(name)
-            .and_then(|it| cx.client.status(&it.endpoint).ok());
+            .and_then(|member| cx.client.status(&member.endpoint).ok());
         answer.is_some_and(|(_, connection)| connection.is_foreign)
     };
     cx.options.is_ignored(name) || cx.recipe.cluster.is_taking_over && is_foreign()

@@ -52,13 +52,13 @@ pub fn describe_cluster(
     });
     let versions = found
         .iter()
-        .filter_map(|it| it.version.as_ref()?.parse().ok());
+        .filter_map(|member| member.version.as_ref()?.parse().ok());
     let version: EtcdVersion = versions.min().unwrap_or(OLDEST_MEMBER).max(OLDEST_MEMBER);
     let mut description = ClusterDescription {
         series: format!("{}.{}", version.major, version.minor),
-        obstacle: found
-            .iter()
-            .find_map(|it| check_support(it.listed, it.version.as_deref().unwrap_or_default())),
+        obstacle: found.iter().find_map(|member| {
+            check_support(member.listed, member.version.as_deref().unwrap_or_default())
+        }),
         ..ClusterDescription::default()
     };
     for member in &listed {
@@ -86,7 +86,9 @@ fn query_member<'a>(
     FoundMember {
         listed,
         version: status.map(|status| status.version),
-        names: certificate.flatten().map_or_default(|it| it.alt_names()),
+        names: certificate
+            .flatten()
+            .map_or_default(|certificate| certificate.alt_names()),
     }
 }
 

@@ -27,7 +27,8 @@ pub(crate) fn describe_progress(
 ) -> Option<Advice> {
     let (foreign, total) = (survey.list_foreign(), survey.voters().count());
     let Some(next) = foreign.first() else {
-        let have_all_answered = total > 0 && survey.members.iter().all(|it| it.answer.is_ok());
+        let have_all_answered =
+            total > 0 && survey.members.iter().all(|member| member.answer.is_ok());
         return (recipe.cluster.is_taking_over && have_all_answered).then(|| Advice {
             urgency: Urgency::Soon,
             finding: "all members are moved".to_owned(),
@@ -61,7 +62,7 @@ pub(crate) fn describe_progress(
 pub(crate) fn refuse_obstacles(found: &[Advice], events: &Events) -> Result<(), AnyError> {
     if let Some(Advice {
         finding, remedy, ..
-    }) = found.iter().find(|it| it.is_urgent())
+    }) = found.iter().find(|advice| advice.is_urgent())
     {
         let error = Failure::Cluster.error(Untrusted(finding).to_string());
         return Err(error.hint(format!(

@@ -33,7 +33,12 @@ pub struct TakeoverCheck<'a> {
 impl TakeoverCheck<'_> {
     /// Returns the obstacles for `nodes` as urgent advice, and as other advice the checks that could not be made.
     pub fn run(&self, nodes: &[MemberNode<'_>]) -> Vec<Advice> {
-        let foreign = Vec::from_iter(self.survey.members.iter().filter(|it| it.is_foreign()));
+        let foreign = Vec::from_iter(
+            self.survey
+                .members
+                .iter()
+                .filter(|member| member.is_foreign()),
+        );
         let Some(first) = foreign.first() else {
             return Vec::new();
         };
@@ -102,7 +107,7 @@ impl TakeoverCheck<'_> {
             ));
         };
         let series = |version: EtcdVersion| format!("{}.{}", version.major, version.minor);
-        locked.retain(|it| series(*it) != series(running) || *it < OLDEST_NODE);
+        locked.retain(|version| series(*version) != series(running) || *version < OLDEST_NODE);
         Some(obstacle(
             format!(
                 "{name} runs etcd {running}, but the recipe has {}",
@@ -176,7 +181,7 @@ impl TakeoverCheck<'_> {
         let silent = self
             .survey
             .voters()
-            .filter(|it| it.answer.is_err() && !is_joining(&it.name));
+            .filter(|member| member.answer.is_err() && !is_joining(&member.name));
         let describe = |member: &SurveyedMember| {
             doubt(
                 format!(

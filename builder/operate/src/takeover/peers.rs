@@ -32,12 +32,12 @@ pub(super) fn check(
                 Ok(client) => client.shake_hands(&url),
                 Err(error) => Handshake::Failed(error.to_string()),
             };
-            judge(recipe, **node, &member.name, answer)
+            judge_handshake(recipe, **node, &member.name, answer)
         });
         findings
             .into_iter()
             .flatten()
-            .min_by_key(|it| !it.is_urgent())
+            .min_by_key(|advice| !advice.is_urgent())
     });
     findings.into_iter().flatten().collect()
 }
@@ -59,7 +59,12 @@ fn connect_as(composer: &Composer<'_>, node: MemberNode<'_>) -> Result<EtcdClien
     })?)
 }
 
-fn judge(recipe: &Recipe, node: MemberNode<'_>, member: &str, answer: Handshake) -> Option<Advice> {
+fn judge_handshake(
+    recipe: &Recipe,
+    node: MemberNode<'_>,
+    member: &str,
+    answer: Handshake,
+) -> Option<Advice> {
     let name = &node.name;
     match answer {
         Handshake::Accepted(certificate) => judge_certificate(recipe, node, member, &certificate),

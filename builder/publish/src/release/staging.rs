@@ -164,7 +164,11 @@ impl StagingDir {
         }
         for entry in fs_err::read_dir(&self.target)? {
             let entry = entry?;
-            if let Some(name) = entry.file_name().to_str().filter(|it| is_cosignature(it)) {
+            if let Some(name) = entry
+                .file_name()
+                .to_str()
+                .filter(|name| is_cosignature(name))
+            {
                 self.put_public(name, &input::read(entry.path())?)?;
             }
         }

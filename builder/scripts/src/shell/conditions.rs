@@ -34,7 +34,7 @@ impl Shell<'_> {
                 let groups = regex.captures(&text).map(|captures| {
                     captures
                         .iter()
-                        .map(|group| group.map_or_default(|it| it.as_str().to_owned()))
+                        .map(|group| group.map_or_default(|found| found.as_str().to_owned()))
                         .collect()
                 });
                 let holds = groups.is_some();
